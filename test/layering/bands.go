@@ -70,6 +70,7 @@ var bands = []band{
 	{"internal/chaos/invariant", 12, both},
 	{"internal/env/faultenv", 2, both},
 	{"internal/env", 1, both},
+	{"internal/security/secret", 0, both},
 	{"proto/broker/v1", 2, both},
 	{"proto/controller/v1", 1, both},
 	{"proto/metadata/v1", 0, both},

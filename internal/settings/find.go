@@ -30,10 +30,15 @@ func inScope(scope Scope, list []Setting) []Setting {
 }
 
 // Find returns the description of a configuration key by any of its names. It also finds the keys of Kafka that are
-// listed only in [KafkaKeys].
+// listed only in [KafkaKeys]. For a key of one listener, the name in the description is the result of [ForListener].
 func Find(name string) (*Setting, bool) {
 	if s, ok := byName[name]; ok {
 		return s, true
+	}
+	if listener, key, ok := CutListener(name); ok {
+		s := *byName[key]
+		s.Name, s.BrokerName, s.Synonyms = ForListener(listener, s.Name), "", nil
+		return &s, true
 	}
 	s, ok := kafkaKey(name)
 	return &s, ok

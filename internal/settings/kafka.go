@@ -57,9 +57,6 @@ var KafkaKeys = []struct {
 		zookeeper.`},
 }
 
-// listenerPrefix is the prefix of keys that apply to one listener, in the form listener.name.NAME.KEY.
-const listenerPrefix = "listener.name."
-
 // kafkaKey returns the description of a key from [KafkaKeys]. It returns false for an unknown key.
 func kafkaKey(name string) (Setting, bool) {
 	if rest, ok := strings.CutPrefix(name, listenerPrefix); ok {

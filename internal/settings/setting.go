@@ -57,6 +57,8 @@ const (
 	// NewCluster: the key can be set in the node's configuration file, but it is used only when the cluster starts for
 	// the first time.
 	NewCluster
+	// Listener: the key can also be set for one listener, as listener.name.NAME.KEY. It needs the scope File.
+	Listener
 )
 
 // Class specifies what happens if a key is set.

@@ -65,10 +65,11 @@ type Setting struct {
 	Unit string
 }
 
-// Settings returns every key that a node's configuration may contain, sorted by name.
+// Settings returns every key that a node's configuration may contain, sorted by name. The keys that are set for single
+// listeners follow.
 func (c *Config) Settings() []Setting {
 	var out []Setting
-	for _, s := range settings.In(settings.File | settings.NewCluster) {
+	for _, s := range append(settings.In(settings.File|settings.NewCluster), c.listenerSettings()...) {
 		g, ok := c.given[s.Name]
 		if !ok {
 			g = given{value: s.Default, source: sourceDefault}

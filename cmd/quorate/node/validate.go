@@ -18,6 +18,9 @@ func (c *Config) validate() error {
 	if err := c.validateListeners(); err != nil {
 		return err
 	}
+	if err := c.checkListenerSettings(); err != nil {
+		return err
+	}
 	if c.Has(Broker) && len(c.BootstrapServers) == 0 {
 		return errors.New("controller.quorum.bootstrap.servers is not set; a broker needs the GRPC address of at least one controller")
 	}

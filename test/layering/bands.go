@@ -63,6 +63,7 @@ var bands = []band{
 	{"internal/protocol", 12, both},
 	{"fsm/image", 10, both},
 	{"fsm/record", 5, both},
+	{"internal/security/acl", 4, both},
 	{"internal/settings", 2, both},
 	{"internal/loglimit", 3, both},
 	{"internal/diskreserve", 3, both},
@@ -115,7 +116,7 @@ var homes = map[string][]string{
 
 // purePackages must not read the clock, start goroutines, or use files and sockets. Their results depend only on their
 // arguments.
-var purePackages = []string{"fsm/record", "fsm/image", "quorum/controller", "broker/partition", "internal/settings",
+var purePackages = []string{"fsm/record", "fsm/image", "quorum/controller", "broker/partition", "internal/settings", "internal/security/acl",
 	"broker/coordinator/machine", "broker/coordinator/group", "broker/coordinator/transaction", "broker/coordinator/assignor"}
 
 // impureImports contains the packages that pure packages must not import.

@@ -9,11 +9,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/quorate/quorate/broker/kafka"
 	"github.com/quorate/quorate/broker/metadata"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -34,42 +34,42 @@ type admin struct {
 
 // CreateTopics forwards the creation of topics. The request contains the request id and the topic ids, so a repetition
 // has the same result.
-func (ad *admin) CreateTopics(ctx context.Context, c kafka.Caller, r *controllerpb.CreateTopicsRequest) (*controllerpb.CreateTopicsResponse, error) {
+func (ad *admin) CreateTopics(ctx context.Context, c security.Caller, r *controllerpb.CreateTopicsRequest) (*controllerpb.CreateTopicsResponse, error) {
 	return ad.operator.CreateTopics(client.WithPrincipal(ctx, c.Principal), r)
 }
 
 // DeleteTopics forwards the deletion of topics.
-func (ad *admin) DeleteTopics(ctx context.Context, c kafka.Caller, r *controllerpb.DeleteTopicsRequest) (*controllerpb.DeleteTopicsResponse, error) {
+func (ad *admin) DeleteTopics(ctx context.Context, c security.Caller, r *controllerpb.DeleteTopicsRequest) (*controllerpb.DeleteTopicsResponse, error) {
 	return ad.operator.DeleteTopics(client.WithPrincipal(ctx, c.Principal), r)
 }
 
 // CreatePartitions forwards the creation of partitions.
-func (ad *admin) CreatePartitions(ctx context.Context, c kafka.Caller, r *controllerpb.CreatePartitionsRequest) (*controllerpb.CreatePartitionsResponse, error) {
+func (ad *admin) CreatePartitions(ctx context.Context, c security.Caller, r *controllerpb.CreatePartitionsRequest) (*controllerpb.CreatePartitionsResponse, error) {
 	return ad.operator.CreatePartitions(client.WithPrincipal(ctx, c.Principal), r)
 }
 
 // AlterConfigs forwards changes of topic or broker configurations.
-func (ad *admin) AlterConfigs(ctx context.Context, c kafka.Caller, r *controllerpb.AlterConfigsRequest) (*controllerpb.AlterConfigsResponse, error) {
+func (ad *admin) AlterConfigs(ctx context.Context, c security.Caller, r *controllerpb.AlterConfigsRequest) (*controllerpb.AlterConfigsResponse, error) {
 	return ad.operator.AlterConfigs(client.WithPrincipal(ctx, c.Principal), r)
 }
 
 // ElectLeaders forwards the election of partition leaders.
-func (ad *admin) ElectLeaders(ctx context.Context, c kafka.Caller, r *controllerpb.ElectLeadersRequest) (*controllerpb.ElectLeadersResponse, error) {
+func (ad *admin) ElectLeaders(ctx context.Context, c security.Caller, r *controllerpb.ElectLeadersRequest) (*controllerpb.ElectLeadersResponse, error) {
 	return ad.operator.ElectLeaders(client.WithPrincipal(ctx, c.Principal), r)
 }
 
 // AlterPartitionReassignments forwards the start or the cancellation of partition reassignments.
-func (ad *admin) AlterPartitionReassignments(ctx context.Context, c kafka.Caller, r *controllerpb.AlterPartitionReassignmentsRequest) (*controllerpb.AlterPartitionReassignmentsResponse, error) {
+func (ad *admin) AlterPartitionReassignments(ctx context.Context, c security.Caller, r *controllerpb.AlterPartitionReassignmentsRequest) (*controllerpb.AlterPartitionReassignmentsResponse, error) {
 	return ad.operator.AlterPartitionReassignments(client.WithPrincipal(ctx, c.Principal), r)
 }
 
 // UnregisterBroker forwards the removal of a broker's registration.
-func (ad *admin) UnregisterBroker(ctx context.Context, c kafka.Caller, r *controllerpb.UnregisterBrokerRequest) (*controllerpb.UnregisterBrokerResponse, error) {
+func (ad *admin) UnregisterBroker(ctx context.Context, c security.Caller, r *controllerpb.UnregisterBrokerRequest) (*controllerpb.UnregisterBrokerResponse, error) {
 	return ad.operator.UnregisterBroker(client.WithPrincipal(ctx, c.Principal), r)
 }
 
 // UpdateFeatures forwards a change of finalized feature levels.
-func (ad *admin) UpdateFeatures(ctx context.Context, c kafka.Caller, r *controllerpb.UpdateFeaturesRequest) (*controllerpb.UpdateFeaturesResponse, error) {
+func (ad *admin) UpdateFeatures(ctx context.Context, c security.Caller, r *controllerpb.UpdateFeaturesRequest) (*controllerpb.UpdateFeaturesResponse, error) {
 	return ad.operator.UpdateFeatures(client.WithPrincipal(ctx, c.Principal), r)
 }
 

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/quorate/quorate/broker/kafka"
+	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -31,7 +31,7 @@ func (c *recordingConn) NewStream(context.Context, *grpc.StreamDesc, string, ...
 func TestForwardedRequestsNameThePrincipal(t *testing.T) {
 	conn := &recordingConn{}
 	ad := &admin{operator: controllerpb.NewOperatorApiClient(conn)}
-	ctx, alice := t.Context(), kafka.Caller{Principal: "User:alice"}
+	ctx, alice := t.Context(), security.Caller{Principal: "User:alice"}
 	calls := []func() error{
 		func() error { _, err := ad.CreateTopics(ctx, alice, nil); return err },
 		func() error { _, err := ad.DeleteTopics(ctx, alice, nil); return err },

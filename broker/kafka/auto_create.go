@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/settings"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
@@ -101,7 +102,7 @@ func defaultTopic(name string) *controllerpb.CreatableTopic {
 // autoCreate creates topics with the controller's defaults. For each name it returns the error that the client receives
 // if the topic still does not exist after this call. This is the controller's error, or else LEADER_NOT_AVAILABLE,
 // after which clients repeat the request.
-func (s *Server) autoCreate(ctx context.Context, c Caller, names []string) map[string]*kerr.Error {
+func (s *Server) autoCreate(ctx context.Context, c security.Caller, names []string) map[string]*kerr.Error {
 	errs := make(map[string]*kerr.Error, len(names))
 	for _, name := range names {
 		errs[name] = kerr.LeaderNotAvailable

@@ -8,6 +8,7 @@ import (
 	"github.com/quorate/quorate/broker/log"
 	"github.com/quorate/quorate/broker/partition"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/settings"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
@@ -233,28 +234,20 @@ type TimestampedOffset struct {
 	LeaderEpoch image.LeaderEpoch
 }
 
-// Caller identifies the client on whose behalf a request is forwarded to the controller.
-type Caller struct {
-	Principal string
-	ClientID  string
-	// Peer is the client's address.
-	Peer string
-}
-
 // Admin forwards changes to the active controller. The context has the client's deadline.
 //
 // A [controllerpb.RefusedError] or a [kerr.Error] means that nothing was changed, unless its code is NOT_CONTROLLER or
 // it wraps [client.ErrOutcomeUnknown]. In these two cases, and after any other error, it is unknown whether the change
 // was made. A request may be repeated only with the same request id.
 type Admin interface {
-	CreateTopics(ctx context.Context, c Caller, req *controllerpb.CreateTopicsRequest) (*controllerpb.CreateTopicsResponse, error)
-	DeleteTopics(ctx context.Context, c Caller, req *controllerpb.DeleteTopicsRequest) (*controllerpb.DeleteTopicsResponse, error)
-	CreatePartitions(ctx context.Context, c Caller, req *controllerpb.CreatePartitionsRequest) (*controllerpb.CreatePartitionsResponse, error)
-	AlterConfigs(ctx context.Context, c Caller, req *controllerpb.AlterConfigsRequest) (*controllerpb.AlterConfigsResponse, error)
-	ElectLeaders(ctx context.Context, c Caller, req *controllerpb.ElectLeadersRequest) (*controllerpb.ElectLeadersResponse, error)
-	AlterPartitionReassignments(ctx context.Context, c Caller, req *controllerpb.AlterPartitionReassignmentsRequest) (*controllerpb.AlterPartitionReassignmentsResponse, error)
-	UnregisterBroker(ctx context.Context, c Caller, req *controllerpb.UnregisterBrokerRequest) (*controllerpb.UnregisterBrokerResponse, error)
-	UpdateFeatures(ctx context.Context, c Caller, req *controllerpb.UpdateFeaturesRequest) (*controllerpb.UpdateFeaturesResponse, error)
+	CreateTopics(ctx context.Context, c security.Caller, req *controllerpb.CreateTopicsRequest) (*controllerpb.CreateTopicsResponse, error)
+	DeleteTopics(ctx context.Context, c security.Caller, req *controllerpb.DeleteTopicsRequest) (*controllerpb.DeleteTopicsResponse, error)
+	CreatePartitions(ctx context.Context, c security.Caller, req *controllerpb.CreatePartitionsRequest) (*controllerpb.CreatePartitionsResponse, error)
+	AlterConfigs(ctx context.Context, c security.Caller, req *controllerpb.AlterConfigsRequest) (*controllerpb.AlterConfigsResponse, error)
+	ElectLeaders(ctx context.Context, c security.Caller, req *controllerpb.ElectLeadersRequest) (*controllerpb.ElectLeadersResponse, error)
+	AlterPartitionReassignments(ctx context.Context, c security.Caller, req *controllerpb.AlterPartitionReassignmentsRequest) (*controllerpb.AlterPartitionReassignmentsResponse, error)
+	UnregisterBroker(ctx context.Context, c security.Caller, req *controllerpb.UnregisterBrokerRequest) (*controllerpb.UnregisterBrokerResponse, error)
+	UpdateFeatures(ctx context.Context, c security.Caller, req *controllerpb.UpdateFeaturesRequest) (*controllerpb.UpdateFeaturesResponse, error)
 	// DescribeQuorum requests the quorum from the active controller, and the state of each other controller from that
 	// controller.
 	DescribeQuorum(ctx context.Context) (Quorum, error)

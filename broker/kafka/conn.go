@@ -4,9 +4,12 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/quorate/quorate/internal/security"
 )
 
 // Sizes of the buffers of one connection.
@@ -29,6 +32,7 @@ type conn struct {
 	nc, stream net.Conn
 	listener   Listener
 	peer       string
+	address    netip.Addr
 	principal  string
 	software   string // client library, from ApiVersions
 	ctx        context.Context
@@ -44,6 +48,7 @@ type conn struct {
 
 func newConn(ctx context.Context, s *Server, ln Listener, nc net.Conn) *conn {
 	c := &conn{s: s, nc: nc, stream: nc, listener: ln, peer: nc.RemoteAddr().String(), principal: "ANONYMOUS", slots: make(chan *request, s.cfg.PendingMax-1)}
+	c.address = security.AddressOf(nc.RemoteAddr())
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	c.active.Store(s.ticks.now())
 	return c

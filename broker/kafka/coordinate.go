@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"net"
 	"slices"
 	"sync"
 
@@ -37,7 +36,7 @@ func (s *Server) coordinate(r *request) {
 		r.reply(emptyResponse(r.body))
 		return
 	}
-	host, _, _ := net.SplitHostPort(r.caller.Peer)
+	host := r.caller.Host()
 	c := machine.Call{Client: machine.Client{ID: r.clientID, Host: host}}
 	if r.entry.parks {
 		// While the request waits for other members, the coordinator's state contains what it needs of the body.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quorate/quorate/internal/protocol"
+	"github.com/quorate/quorate/internal/security"
 )
 
 // read reads requests until the connection ends or the server shuts down. If it returns a reason, the connection must
@@ -177,7 +178,7 @@ func (c *conn) start(r *request, handle handler) string {
 	r.ctx = c.ctx
 	r.listener = c.listener.Name
 	r.ready = make(chan struct{})
-	r.caller = Caller{Principal: c.principal, ClientID: r.clientID, Peer: c.peer}
+	r.caller = security.Caller{Principal: c.principal, Address: c.address, Listener: c.listener.Name, ClientID: r.clientID}
 	if r.entry.serial {
 		r.sent = make(chan struct{})
 	}

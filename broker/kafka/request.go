@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quorate/quorate/internal/security"
 )
 
 // request is one request of a client. Its handler must answer it exactly once with reply, replyBy, replyNothing or
@@ -14,7 +16,7 @@ type request struct {
 	header
 	body     kmsg.Request
 	listener string // name of the listener that received the request
-	caller   Caller
+	caller   security.Caller
 	arrived  time.Time
 	entry    *entry
 	metrics  *metrics

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"net"
 	"strconv"
 	"strings"
 
@@ -41,7 +40,7 @@ func (s *Server) refuseUnsupported(r *request) {
 
 // warnOf logs why a request is refused, at most once per warnInterval for each client and API.
 func (s *Server) warnOf(r *request, why string) {
-	host, _, _ := net.SplitHostPort(r.caller.Peer)
+	host := r.caller.Host()
 	s.warnings.Warn(strings.Join([]string{r.entry.name, host, r.clientID}, " "), "kafka request refused", "api", r.entry.name, "version", r.version,
-		"peer", r.caller.Peer, "clientId", r.clientID, "reason", why)
+		"peer", host, "clientId", r.clientID, "reason", why)
 }

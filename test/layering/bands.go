@@ -59,6 +59,7 @@ var bands = []band{
 	{"internal/reader", 30, both},
 	{"quorum/controller", 20, quorum},
 	{"broker/partition", 20, brokers},
+	{"internal/security", 13, both},
 	{"fsm/snapshot", 15, both},
 	{"internal/protocol", 12, both},
 	{"fsm/image", 10, both},

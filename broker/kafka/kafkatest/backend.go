@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/broker/kafka"
 	"github.com/quorate/quorate/broker/log"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
@@ -281,7 +282,7 @@ func (b *Backend) WaitEveryBroker(context.Context, image.MetadataOffset, []image
 
 // CreateTopics implements [kafka.Admin]. Like the controller, it refuses existing names and invalid counts, but it has
 // no other checks.
-func (b *Backend) CreateTopics(_ context.Context, _ kafka.Caller, req *controllerpb.CreateTopicsRequest) (*controllerpb.CreateTopicsResponse, error) {
+func (b *Backend) CreateTopics(_ context.Context, _ security.Caller, req *controllerpb.CreateTopicsRequest) (*controllerpb.CreateTopicsResponse, error) {
 	if err := ask(b.Refuse); err != nil {
 		return nil, err
 	}
@@ -332,7 +333,7 @@ func (b *Backend) create(t *controllerpb.CreatableTopic, validateOnly bool) *con
 }
 
 // DeleteTopics implements [kafka.Admin].
-func (b *Backend) DeleteTopics(_ context.Context, _ kafka.Caller, req *controllerpb.DeleteTopicsRequest) (*controllerpb.DeleteTopicsResponse, error) {
+func (b *Backend) DeleteTopics(_ context.Context, _ security.Caller, req *controllerpb.DeleteTopicsRequest) (*controllerpb.DeleteTopicsResponse, error) {
 	if err := ask(b.Refuse); err != nil {
 		return nil, err
 	}

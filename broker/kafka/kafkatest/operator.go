@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate/broker/kafka"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
@@ -42,7 +43,7 @@ func noSuch(topic string) *controllerpb.Error {
 }
 
 // CreatePartitions implements [kafka.Admin].
-func (b *Backend) CreatePartitions(_ context.Context, _ kafka.Caller, req *controllerpb.CreatePartitionsRequest) (*controllerpb.CreatePartitionsResponse, error) {
+func (b *Backend) CreatePartitions(_ context.Context, _ security.Caller, req *controllerpb.CreatePartitionsRequest) (*controllerpb.CreatePartitionsResponse, error) {
 	resp := &controllerpb.CreatePartitionsResponse{}
 	var err error
 	resp.MetadataOffset, resp.UnfencedBrokers, err = b.change(req.GetRequestId(), func() {
@@ -73,7 +74,7 @@ func (b *Backend) CreatePartitions(_ context.Context, _ kafka.Caller, req *contr
 }
 
 // AlterConfigs implements [kafka.Admin]. It accepts every configuration key.
-func (b *Backend) AlterConfigs(_ context.Context, _ kafka.Caller, req *controllerpb.AlterConfigsRequest) (*controllerpb.AlterConfigsResponse, error) {
+func (b *Backend) AlterConfigs(_ context.Context, _ security.Caller, req *controllerpb.AlterConfigsRequest) (*controllerpb.AlterConfigsResponse, error) {
 	resp := &controllerpb.AlterConfigsResponse{}
 	var err error
 	resp.MetadataOffset, resp.UnfencedBrokers, err = b.change(req.GetRequestId(), func() {
@@ -134,7 +135,7 @@ func (b *Backend) alter(r *controllerpb.AlterableResource) {
 }
 
 // ElectLeaders implements [kafka.Admin]. It supports only preferred elections, for partitions that the request names.
-func (b *Backend) ElectLeaders(_ context.Context, _ kafka.Caller, req *controllerpb.ElectLeadersRequest) (*controllerpb.ElectLeadersResponse, error) {
+func (b *Backend) ElectLeaders(_ context.Context, _ security.Caller, req *controllerpb.ElectLeadersRequest) (*controllerpb.ElectLeadersResponse, error) {
 	resp := &controllerpb.ElectLeadersResponse{}
 	if req.GetType() == controllerpb.ElectionType_ELECTION_TYPE_UNSPECIFIED {
 		return nil, controllerpb.Refuse(controllerpb.ErrorCode_ERROR_CODE_INVALID_REQUEST, "no type")
@@ -164,7 +165,7 @@ func (b *Backend) ElectLeaders(_ context.Context, _ kafka.Caller, req *controlle
 }
 
 // AlterPartitionReassignments implements [kafka.Admin]. A reassignment starts but never completes.
-func (b *Backend) AlterPartitionReassignments(_ context.Context, _ kafka.Caller, req *controllerpb.AlterPartitionReassignmentsRequest) (*controllerpb.AlterPartitionReassignmentsResponse, error) {
+func (b *Backend) AlterPartitionReassignments(_ context.Context, _ security.Caller, req *controllerpb.AlterPartitionReassignmentsRequest) (*controllerpb.AlterPartitionReassignmentsResponse, error) {
 	resp := &controllerpb.AlterPartitionReassignmentsResponse{}
 	var err error
 	resp.MetadataOffset, resp.UnfencedBrokers, err = b.change(req.GetRequestId(), func() {
@@ -205,7 +206,7 @@ func (b *Backend) move(p *controllerpb.ReassignablePartition, keepFactor bool) *
 }
 
 // UnregisterBroker implements [kafka.Admin].
-func (b *Backend) UnregisterBroker(_ context.Context, _ kafka.Caller, req *controllerpb.UnregisterBrokerRequest) (*controllerpb.UnregisterBrokerResponse, error) {
+func (b *Backend) UnregisterBroker(_ context.Context, _ security.Caller, req *controllerpb.UnregisterBrokerRequest) (*controllerpb.UnregisterBrokerResponse, error) {
 	resp := &controllerpb.UnregisterBrokerResponse{}
 	known := true
 	var err error
@@ -226,7 +227,7 @@ func (b *Backend) UnregisterBroker(_ context.Context, _ kafka.Caller, req *contr
 }
 
 // UpdateFeatures implements [kafka.Admin]. Every node supports levels 0 and 1 of every feature.
-func (b *Backend) UpdateFeatures(_ context.Context, _ kafka.Caller, req *controllerpb.UpdateFeaturesRequest) (*controllerpb.UpdateFeaturesResponse, error) {
+func (b *Backend) UpdateFeatures(_ context.Context, _ security.Caller, req *controllerpb.UpdateFeaturesRequest) (*controllerpb.UpdateFeaturesResponse, error) {
 	resp := &controllerpb.UpdateFeaturesResponse{}
 	refused := false
 	var err error

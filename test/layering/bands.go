@@ -61,6 +61,7 @@ var bands = []band{
 	{"broker/partition", 20, brokers},
 	{"internal/security", 13, both},
 	{"fsm/snapshot", 15, both},
+	{"internal/security/certs", 16, both},
 	{"internal/protocol", 12, both},
 	{"fsm/image", 10, both},
 	{"fsm/record", 5, both},

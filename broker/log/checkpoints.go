@@ -41,7 +41,7 @@ func writeCheckpoint(f env.FS, path string, lines []string) error {
 		b.WriteString(line)
 		b.WriteByte('\n')
 	}
-	return storage("write", path, env.WriteFileAtomic(f, path, b.Bytes(), 0o644))
+	return storage("write", path, env.WriteFileAtomic(f, path, b.Bytes(), 0o600))
 }
 
 // readCheckpoint returns the fields of each line of a checkpoint file. For a missing file it returns no lines.

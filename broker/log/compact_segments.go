@@ -140,7 +140,7 @@ func (l *Log) createCleaned(base int64, aborted []abortedEntry) (*segment, error
 	files := s.files()
 	for i, f := range files {
 		path := f.path() + cleanedSuffix
-		file, err := l.env.FS.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+		file, err := l.env.FS.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 		if err != nil {
 			for _, f := range files[:i] {
 				l.handles.release(f)

@@ -29,7 +29,7 @@ const (
 // record is appended.
 func writePartitionMetadata(f env.FS, dir string, id image.TopicID) error {
 	path := filepath.Join(dir, partitionMetadataFile)
-	file, err := f.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	file, err := f.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return storage("create", path, err)
 	}
@@ -103,7 +103,7 @@ func writeCleanShutdown(f env.FS, dir string, epoch image.BrokerEpoch) error {
 		return err
 	}
 	path := filepath.Join(dir, cleanShutdownFile)
-	return storage("write", path, env.WriteFileAtomic(f, path, data, 0o644))
+	return storage("write", path, env.WriteFileAtomic(f, path, data, 0o600))
 }
 
 // withoutLife is a part of error messages. It describes what happens if the operator removes lifeFile.
@@ -163,7 +163,7 @@ func writeLife(f env.FS, dir string, l life) error {
 		return err
 	}
 	path := filepath.Join(dir, lifeFile)
-	return storage("write", path, env.WriteFileAtomic(f, path, data, 0o644))
+	return storage("write", path, env.WriteFileAtomic(f, path, data, 0o600))
 }
 
 // bootID returns the id that Linux has assigned to the current boot of the machine, or "" if it cannot be read.

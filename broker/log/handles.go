@@ -66,7 +66,7 @@ func (h *handles) acquire(f *cachedFile, create bool) (env.File, error) {
 	if create {
 		flag |= os.O_CREATE
 	}
-	opened, err := h.fs.OpenFile(f.path(), flag, 0o644)
+	opened, err := h.fs.OpenFile(f.path(), flag, 0o600)
 	if err != nil {
 		return nil, storage("open", f.path(), err)
 	}

@@ -247,7 +247,7 @@ func (m *Manager) makeDir(r Replica, dir string) error {
 		return err
 	}
 	m.env.At("log.create.begin")
-	if err := m.env.FS.MkdirAll(dir, 0o755); err != nil {
+	if err := m.env.FS.MkdirAll(dir, 0o700); err != nil {
 		return storage("make", dir, err)
 	}
 	m.env.At("log.create.directory-made")

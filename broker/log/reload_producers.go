@@ -153,7 +153,7 @@ func parseFile(base string) (offset int64, kind fileKind, ok bool) {
 
 // syncFile syncs a file. A missing file is an error.
 func syncFile(f env.FS, path string) error {
-	file, err := f.OpenFile(path, os.O_RDWR, 0o644)
+	file, err := f.OpenFile(path, os.O_RDWR, 0o600)
 	if err != nil {
 		return storage("open", path, err)
 	}

@@ -110,7 +110,7 @@ func (p *producers) save(f env.FS, dir string) error {
 		return nil
 	}
 	path := segmentPath(dir, p.end, kindSnapshot)
-	file, err := f.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	file, err := f.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return storage("create", path, err)
 	}

@@ -135,7 +135,7 @@ func (ko *AppliedPosition) write() error {
 		return nil
 	}
 	ko.e.At("broker.kept-offset.before-write")
-	if err := env.WriteFileAtomic(ko.e.FS, ko.name, []byte(keptText(p, keptOffsetVersion)), 0o644); err != nil {
+	if err := env.WriteFileAtomic(ko.e.FS, ko.name, []byte(keptText(p, keptOffsetVersion)), 0o600); err != nil {
 		return fmt.Errorf("metadata: write %s: %w", ko.name, err)
 	}
 	ko.e.At("broker.kept-offset.after-write")

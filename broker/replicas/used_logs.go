@@ -173,7 +173,7 @@ func (u *usedLogs) begin(lineage image.LineageNumber, onDisk []image.PartitionID
 	for _, id := range slices.SortedFunc(maps.Keys(ids), image.PartitionID.Compare) {
 		data = appendLine(data, lineOf(id))
 	}
-	if err := env.WriteFileAtomic(u.e.FS, u.name, data, 0o644); err != nil {
+	if err := env.WriteFileAtomic(u.e.FS, u.name, data, 0o600); err != nil {
 		return fmt.Errorf("replicas: write %s: %w", u.name, err)
 	}
 	u.known, u.lineage, u.ids = true, lineage, ids

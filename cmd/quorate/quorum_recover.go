@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/fsm/record"
 	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/env"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	"github.com/quorate/quorate/quorum/recovery"
 )
@@ -86,6 +87,7 @@ func (a *app) recoverOffline(ctx context.Context, f *recoverFlags) error {
 	if err != nil {
 		return err
 	}
+	env.CreatePrivately()
 	r, err := node.Recover(ctx, a.env, node.RecoverOptions{Config: cfg, Directories: f.directories, WithoutOwn: f.withoutOwn, Force: f.force, DryRun: f.change.dryRun})
 	var no *recovery.RefusedError
 	switch {

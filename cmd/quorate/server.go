@@ -76,6 +76,7 @@ func (a *app) server(ctx context.Context, f *serverFlags, logger *slog.Logger, l
 	if cfg.LocalAddress != "" {
 		e = env.OS(cfg.LocalAddress)
 	}
+	env.CreatePrivately()
 	ignoreBrokenPipe()
 	defer handleNodeSignals(logger, a.stderr, f.logFormat == "json")()
 	return node.Run(ctx, node.RunOptions{

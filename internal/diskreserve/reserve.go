@@ -51,7 +51,7 @@ func Take(files env.FS, dir string) (missing int64, err error) {
 	if reserved >= Bytes {
 		return 0, nil
 	}
-	file, err := files.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	file, err := files.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return 0, err
 	}

@@ -41,7 +41,7 @@ func processHook() func(string) {
 		if n := came.Add(1); nth > 0 && n != int64(nth) {
 			return
 		}
-		f, err := os.OpenFile(guard, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+		f, err := os.OpenFile(guard, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if err != nil {
 			return
 		}

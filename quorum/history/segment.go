@@ -17,7 +17,7 @@ const (
 	indexSuffix   = ".index"
 	fillSuffix    = ".fill"
 	otherSuffix   = ".other"
-	fileMode      = 0o644
+	fileMode      = 0o600
 )
 
 // run is a part of a segment in which no entries are missing.

@@ -43,7 +43,7 @@ func writeFacts(files env.FS, snapshots, id string, f snapshotFacts) error {
 	if err != nil {
 		return err
 	}
-	return env.WriteFileAtomic(files, filepath.Join(snapshots, id+snapshotTmpSuffix, factsFile), append(data, '\n'), 0o644)
+	return env.WriteFileAtomic(files, filepath.Join(snapshots, id+snapshotTmpSuffix, factsFile), append(data, '\n'), 0o600)
 }
 
 // SnapshotHeader is the header of a snapshot's content. Index and Term must not be higher than those in the snapshot's

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"io"
+	"path/filepath"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -86,6 +87,10 @@ func (boltStorage) OpenTable(files env.FS, path string, readOnly bool) (Table, e
 	return table, nil
 }
 
-func (boltStorage) OpenSnapshots(_ env.FS, dir string, kept int, logger hclog.Logger) (raft.SnapshotStore, error) {
+func (boltStorage) OpenSnapshots(files env.FS, dir string, kept int, logger hclog.Logger) (raft.SnapshotStore, error) {
+	// The library would create the directory readable for all users.
+	if err := files.MkdirAll(filepath.Join(dir, snapshotsDir), storeDirMode); err != nil {
+		return nil, err
+	}
 	return raft.NewFileSnapshotStoreWithLogger(dir, kept, logger)
 }

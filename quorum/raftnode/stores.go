@@ -19,7 +19,7 @@ const (
 	// storeOpenTimeout limits how long opening waits for another process that has the file open.
 	storeOpenTimeout = time.Second
 	storeFileMode    = 0o600
-	storeDirMode     = 0o755
+	storeDirMode     = 0o700
 )
 
 // boltOptions returns the options for all bolt files. NoFreelistSync avoids writing the list of free pages to disk. In

@@ -93,7 +93,7 @@ func (c *Cluster) write(e *env.Env, dir string) error {
 		return err
 	}
 	e.At("dev.cluster-file")
-	return env.WriteFileAtomic(e.FS, filepath.Join(dir, clusterFile), append(data, '\n'), 0o644)
+	return env.WriteFileAtomic(e.FS, filepath.Join(dir, clusterFile), append(data, '\n'), 0o600)
 }
 
 // newNodes returns the ids and roles of the nodes of a new cluster.

@@ -64,7 +64,7 @@ func prepare(e *env.Env, o Options, c *Cluster, dir string) error {
 }
 
 func prepareNode(e *env.Env, o Options, c *Cluster, n Node) error {
-	if err := e.FS.MkdirAll(filepath.Dir(n.Config), 0o755); err != nil {
+	if err := e.FS.MkdirAll(filepath.Dir(n.Config), 0o700); err != nil {
 		return err
 	}
 	exists, err := env.Exists(e.FS, n.Config)
@@ -73,7 +73,7 @@ func prepareNode(e *env.Env, o Options, c *Cluster, n Node) error {
 	}
 	if !exists {
 		e.At("dev.node-file")
-		if err := env.WriteFileAtomic(e.FS, n.Config, []byte(properties(c, n)), 0o644); err != nil {
+		if err := env.WriteFileAtomic(e.FS, n.Config, []byte(properties(c, n)), 0o600); err != nil {
 			return err
 		}
 	}
@@ -130,7 +130,7 @@ func copyBinary(e *env.Env, dir, path string) error {
 	if same, err := filepath.EvalSymlinks(self); err == nil && same == path {
 		return nil
 	}
-	if err := e.FS.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+	if err := e.FS.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
 	in, err := os.Open(self)
@@ -138,7 +138,7 @@ func copyBinary(e *env.Env, dir, path string) error {
 		return err
 	}
 	defer in.Close()
-	out, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o755)
+	out, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o700)
 	if err != nil {
 		return err
 	}

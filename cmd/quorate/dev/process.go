@@ -37,7 +37,7 @@ type process struct {
 //
 // If faults is not nil, the node gets a socket instead, and reads its first faults from it before it does anything else.
 func start(n Node, environ []string, faults *node.FaultRules) (*process, error) {
-	log, err := os.OpenFile(n.Log, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+	log, err := os.OpenFile(n.Log, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
 	}

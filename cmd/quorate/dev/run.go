@@ -88,7 +88,7 @@ func directory(name string) (dir string, remove func() error, err error) {
 		return dir, func() error { return os.RemoveAll(dir) }, err
 	}
 	if dir, err = filepath.Abs(name); err == nil {
-		err = os.MkdirAll(dir, 0o755)
+		err = os.MkdirAll(dir, 0o700)
 	}
 	return dir, func() error { return nil }, err
 }

@@ -114,7 +114,7 @@ func Format(e *env.Env, o FormatOptions) (Identity, error) {
 		return id, &DirectoryError{err}
 	}
 	parent := filepath.Dir(dir)
-	if err := env.MakeDir(e.FS, parent, 0o755); err != nil {
+	if err := env.MakeDir(e.FS, parent, 0o700); err != nil {
 		return id, &DirectoryError{fmt.Errorf("cannot create %s: %w", parent, err)}
 	}
 	if err := removeLeftovers(e.FS, dir); err != nil {
@@ -122,7 +122,7 @@ func Format(e *env.Env, o FormatOptions) (Identity, error) {
 	}
 	e.At("format.begin")
 	tmp := dir + formattingSuffix + RandomUUID().String()
-	if err := o.fill(e, tmp, id, modeOf(e, dir)); err != nil {
+	if err := o.fill(e, tmp, id); err != nil {
 		return id, &DirectoryError{errors.Join(fmt.Errorf("cannot format %s: %w", dir, err), e.FS.RemoveAll(tmp))}
 	}
 	e.At("format.filled")
@@ -135,15 +135,6 @@ func Format(e *env.Env, o FormatOptions) (Identity, error) {
 	}
 	e.At("format.done")
 	return id, nil
-}
-
-// modeOf returns the permissions for the new data directory. If an empty directory already exists, its permissions are
-// kept.
-func modeOf(e *env.Env, dir string) fs.FileMode {
-	if info, err := e.FS.Stat(dir); err == nil {
-		return info.Mode().Perm()
-	}
-	return 0o755
 }
 
 // replaceEmpty renames tmp to dir. dir must be missing or an empty directory. If dir is a symbolic link, replaceEmpty
@@ -203,8 +194,8 @@ func (o FormatOptions) own() (InitialController, error) {
 }
 
 // fill creates dir and writes the content of a new data directory into it.
-func (o FormatOptions) fill(e *env.Env, dir string, id Identity, mode fs.FileMode) (err error) {
-	if err := e.FS.MkdirAll(dir, mode); err != nil {
+func (o FormatOptions) fill(e *env.Env, dir string, id Identity) (err error) {
+	if err := e.FS.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	lock, err := e.FS.Lock(filepath.Join(dir, lockFile))
@@ -215,7 +206,7 @@ func (o FormatOptions) fill(e *env.Env, dir string, id Identity, mode fs.FileMod
 	e.At("format.temporary-directory")
 	if len(o.InitialControllers) > 0 {
 		raft := filepath.Join(dir, raftDir)
-		if err := e.FS.MkdirAll(raft, 0o755); err != nil {
+		if err := e.FS.MkdirAll(raft, 0o700); err != nil {
 			return err
 		}
 		if err := o.Bootstrap(e, raft, o.InitialControllers); err != nil {
@@ -223,7 +214,7 @@ func (o FormatOptions) fill(e *env.Env, dir string, id Identity, mode fs.FileMod
 		}
 		e.At("format.raft-bootstrapped")
 	}
-	if err := env.WriteFileAtomic(e.FS, filepath.Join(dir, metaFile), id.text(), 0o644); err != nil {
+	if err := env.WriteFileAtomic(e.FS, filepath.Join(dir, metaFile), id.text(), 0o600); err != nil {
 		return err
 	}
 	e.At("format.identity-written")

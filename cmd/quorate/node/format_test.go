@@ -57,7 +57,7 @@ func TestFormatWritesIdentity(t *testing.T) {
 // An existing empty directory is used and keeps its mode. A link to one is refused.
 func TestFormatTakesAnEmptyDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	if err := os.Mkdir(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	o := options(t, dir)

@@ -48,7 +48,7 @@ func beginRaft(files env.FS, dir string) error {
 		return err
 	}
 	id.RaftBegun = true
-	return env.WriteFileAtomic(files, filepath.Join(dir, metaFile), id.text(), 0o644)
+	return env.WriteFileAtomic(files, filepath.Join(dir, metaFile), id.text(), 0o600)
 }
 
 // ReadIdentity reads a data directory's meta.properties. The error wraps [ErrNotFormatted] if the file does not exist.

@@ -44,7 +44,7 @@ func AcquireLock(e *env.Env, dir string) (*Lock, error) {
 	if err := diskreserve.Release(e.FS, dir); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot free the disk space that is reserved for the start: %w", err), held.Close())
 	}
-	if err := env.WriteFileAtomic(e.FS, filepath.Join(dir, pidFile), fmt.Appendf(nil, "%d\n", os.Getpid()), 0o644); err != nil {
+	if err := env.WriteFileAtomic(e.FS, filepath.Join(dir, pidFile), fmt.Appendf(nil, "%d\n", os.Getpid()), 0o600); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot write the pid into the data directory: %w", err), held.Close())
 	}
 	e.At("start.pid-written")
@@ -81,4 +81,16 @@ func readPid(files env.FS, dir string) (int, error) {
 		return 0, fmt.Errorf("%s contains no process id", filepath.Join(dir, pidFile))
 	}
 	return pid, nil
+}
+
+// protectDataDir makes the data directory accessible only to its owner, because it contains records and credentials.
+// Earlier releases created it readable for all users. The node also runs if it may not change the permissions, as in a
+// container whose volume belongs to another user.
+func (o RunOptions) protectDataDir() {
+	dir := o.Config.DataDir
+	if changed, err := env.MakePrivate(dir); err != nil {
+		o.Logger.Warn("other users may be able to read the data directory", "error", err, "action", "run as its owner: chmod -R go= "+dir)
+	} else if changed {
+		o.Logger.Info("the data directory is now accessible only to its owner", "dataDir", dir)
+	}
 }

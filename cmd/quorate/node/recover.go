@@ -200,7 +200,7 @@ func (r *RecoverResult) write(e *env.Env, dir string) error {
 		return fmt.Errorf("copy the previous state: %w", err)
 	}
 	tmp := filepath.Join(dir, recoveringDir)
-	if err := e.FS.MkdirAll(tmp, 0o755); err != nil {
+	if err := e.FS.MkdirAll(tmp, 0o700); err != nil {
 		return err
 	}
 	e.At("recover.temporary-directory")
@@ -237,7 +237,7 @@ func (r *RecoverResult) copyPrevious(e *env.Env, dir string) error {
 		}
 	}
 	tmp := filepath.Join(dir, copyingDir)
-	if err := e.FS.MkdirAll(tmp, 0o755); err != nil {
+	if err := e.FS.MkdirAll(tmp, 0o700); err != nil {
 		return err
 	}
 	for _, part := range []string{metaFile, raftDir} {

@@ -99,6 +99,7 @@ func Run(ctx context.Context, o RunOptions) (err error) {
 	o.Logger.Info("starting", "version", o.Version, "nodeId", int(id.NodeID), "roles", o.Config.roles(), "listeners", o.Config.addresses(),
 		"dataDir", o.Config.DataDir, "clusterId", id.ClusterID, "directoryId", id.DirectoryID.String(), "pid", os.Getpid())
 	o.files.log(o.Logger)
+	o.protectDataDir()
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -48,7 +48,7 @@ type meta struct {
 
 func openSnapshots(files env.FS, dir string, kept int) (*snapshots, error) {
 	s := &snapshots{files: files, dir: filepath.Join(dir, snapshotsDir), kept: kept}
-	if err := errors.Join(files.MkdirAll(s.dir, 0o755), files.SyncDir(dir)); err != nil {
+	if err := errors.Join(files.MkdirAll(s.dir, 0o700), files.SyncDir(dir)); err != nil {
 		return nil, err
 	}
 	entries, err := files.ReadDir(s.dir)
@@ -111,9 +111,9 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	k := &sink{store: s, tmp: filepath.Join(s.dir, id+tmpSuffix), meta: meta{SnapshotMeta: raft.SnapshotMeta{
 		Version: version, ID: id, Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex,
 	}}}
-	err := s.files.MkdirAll(k.tmp, 0o755)
+	err := s.files.MkdirAll(k.tmp, 0o700)
 	if err == nil {
-		k.file, err = s.files.OpenFile(filepath.Join(k.tmp, stateFile), os.O_WRONLY|os.O_CREATE, 0o644)
+		k.file, err = s.files.OpenFile(filepath.Join(k.tmp, stateFile), os.O_WRONLY|os.O_CREATE, 0o600)
 	}
 	if err != nil {
 		return nil, err
@@ -147,7 +147,7 @@ func (k *sink) Close() error {
 	s := k.store
 	data, err := json.Marshal(k.meta)
 	if err = errors.Join(err, k.file.Sync(), k.file.Close()); err == nil {
-		err = env.WriteFileAtomic(s.files, filepath.Join(k.tmp, metaFile), data, 0o644)
+		err = env.WriteFileAtomic(s.files, filepath.Join(k.tmp, metaFile), data, 0o600)
 	}
 	if err == nil {
 		err = s.files.Rename(k.tmp, strings.TrimSuffix(k.tmp, tmpSuffix))

@@ -1,0 +1,40 @@
+package layering
+
+import (
+	"go/ast"
+	"go/token"
+	"strconv"
+	"testing"
+)
+
+// The program creates files and directories only for its own user. They contain records, credentials and keys.
+func TestFilesArePrivate(t *testing.T) {
+	creates := map[string]bool{"OpenFile": true, "WriteFile": true, "WriteFileAtomic": true, "Mkdir": true, "MkdirAll": true, "MakeDir": true}
+	eachCall(t, func(f *sourceFile, name string, call *ast.CallExpr) {
+		if !creates[name] {
+			return
+		}
+		if l, ok := call.Args[len(call.Args)-1].(*ast.BasicLit); ok && l.Kind == token.INT {
+			if mode, _ := strconv.ParseUint(l.Value, 0, 32); mode&0o077 != 0 {
+				t.Errorf("%s: mode %s gives access to other users; use 0o600 or 0o700", f.position(l.Pos()), l.Value)
+			}
+		}
+	})
+}
+
+// eachCall calls found for each call of a method or of an imported function, outside of tests.
+func eachCall(t *testing.T, found func(f *sourceFile, name string, call *ast.CallExpr)) {
+	for _, f := range tree(t) {
+		if f.test || f.generated || forTests(f.pkg) {
+			continue
+		}
+		ast.Inspect(f.ast, func(n ast.Node) bool {
+			if call, ok := n.(*ast.CallExpr); ok {
+				if selector, ok := call.Fun.(*ast.SelectorExpr); ok {
+					found(f, selector.Sel.Name, call)
+				}
+			}
+			return true
+		})
+	}
+}

@@ -13,6 +13,9 @@ type Listener struct {
 	Name string
 	Host string
 	Port uint16
+	// SecurityProtocol is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL for a client listener. It is empty for other
+	// listeners, and if the broker registered before the cluster had [SecurityMetadataVersion].
+	SecurityProtocol string
 }
 
 // IsClientListener reports whether Kafka clients connect to the listener with this name. The names GRPC, RAFT and HTTP

@@ -155,6 +155,18 @@ func (d *Delta) replay(r *metadatapb.Record) error {
 		return d.beginLineage(k.Lineage)
 	case *metadatapb.Record_LineageConfirmed:
 		return d.confirmLineage(k.LineageConfirmed)
+	case *metadatapb.Record_Acl:
+		return d.addACL(k.Acl)
+	case *metadatapb.Record_RemoveAcl:
+		return d.removeACL(k.RemoveAcl)
+	case *metadatapb.Record_ScramCredential:
+		return d.setCredential(k.ScramCredential)
+	case *metadatapb.Record_RemoveScramCredential:
+		return d.removeCredential(k.RemoveScramCredential)
+	case *metadatapb.Record_ClusterSecret:
+		return d.setClusterSecret(k.ClusterSecret)
+	case *metadatapb.Record_ClientQuota:
+		return d.setQuota(k.ClientQuota)
 	}
 	return fmt.Errorf("unknown kind of record (%T)", r.GetKind())
 }

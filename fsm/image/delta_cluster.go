@@ -73,7 +73,7 @@ func listenersOf(list []*metadatapb.Listener) ([]Listener, error) {
 		if l.Port > 65535 {
 			return nil, fmt.Errorf("listener %s: port %d is above 65535", l.Name, l.Port)
 		}
-		out = append(out, Listener{l.Name, l.Host, uint16(l.Port)})
+		out = append(out, Listener{l.Name, l.Host, uint16(l.Port), l.SecurityProtocol})
 	}
 	return out, nil
 }

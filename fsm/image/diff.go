@@ -22,6 +22,8 @@ type Changes struct {
 	// BrokerConfigs, Features and PendingDeletions report whether there is a difference of this kind. BrokerConfigs
 	// includes the defaults for all brokers and topics. Configs of groups are not compared.
 	BrokerConfigs, Features, PendingDeletions bool
+	// ACLs, Credentials and Quotas report whether there is a difference of this kind.
+	ACLs, Credentials, Quotas bool
 }
 
 // PartitionDiff contains the state of a partition in two images. Old or New is nil if the partition does not exist in
@@ -94,6 +96,9 @@ func Diff(old, new *Image) *Changes {
 		Controllers:      treeDiff(&old.controllers, &new.controllers, func(a, b *Controller) bool { return a == b || hashController(a) == hashController(b) }),
 		Features:         len(treeDiff(&old.features, &new.features, equal[int32])) > 0,
 		PendingDeletions: len(treeDiff(&old.pending, &new.pending, func(a, b *PendingDeletion) bool { return a == b || hashPending(a) == hashPending(b) })) > 0,
+		ACLs:             !old.acls.Equal(new.acls),
+		Credentials:      len(treeDiff(&old.credentials, &new.credentials, func(a, b *ScramCredential) bool { return a == b || hashCredential(a) == hashCredential(b) })) > 0,
+		Quotas:           len(treeDiff(&old.quotas, &new.quotas, equal[float64])) > 0,
 	}
 	for _, k := range treeDiff(&old.configs, &new.configs, equal[string]) {
 		if k.resourceType == metadatapb.ResourceType_RESOURCE_TYPE_GROUP {

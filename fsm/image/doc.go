@@ -3,8 +3,8 @@
 // # Purpose
 //
 // An [Image] contains everything that controllers and brokers agree on at one metadata offset: topics, partitions,
-// registrations, configuration, features, producer ids, pending deletions, and the indexes that decisions need. A new
-// image is made only with a [Delta]: fork an image, replay records, seal the result.
+// registrations, configuration, features, producer ids, pending deletions, ACLs, credentials, quotas, and the indexes
+// that decisions need. A new image is made only with a [Delta]: fork an image, replay records, seal the result.
 //
 // # Usage
 //

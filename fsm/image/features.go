@@ -21,10 +21,14 @@ const (
 
 // Levels of the features in new clusters. Existing clusters get a higher level only by UpdateFeatures.
 const (
-	MetadataVersion    = 1
+	MetadataVersion    = 2
 	GroupVersion       = 1
 	TransactionVersion = 2
 )
+
+// SecurityMetadataVersion is the level of metadata.version that adds ACLs, credentials, quotas, and the security
+// protocols of listeners.
+const SecurityMetadataVersion = 2
 
 // SupportedFeatures returns the feature levels that this release supports, ordered by name. Every node sends them when
 // it registers. Of all other features, this release supports only level 0, which means "not enabled".
@@ -32,7 +36,7 @@ func SupportedFeatures() []FeatureRange {
 	return []FeatureRange{
 		{Name: FeatureEligibleLeaderReplicas, Min: 0, Max: 1},
 		{Name: FeatureGroupVersion, Min: 0, Max: 1},
-		{Name: FeatureMetadataVersion, Min: MetadataVersion, Max: MetadataVersion},
+		{Name: FeatureMetadataVersion, Min: 1, Max: MetadataVersion},
 		{Name: FeatureTransactionVersion, Min: 0, Max: 2},
 	}
 }

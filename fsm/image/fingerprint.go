@@ -28,6 +28,10 @@ const (
 	kindProducerIDs
 	kindRemovedController
 	kindLineage
+	kindACL
+	kindCredential
+	kindClusterSecret
+	kindQuota
 )
 
 // Fingerprint returns a 64-bit hash of the image without its offset and chain. Two images with equal fingerprints have
@@ -118,7 +122,7 @@ func hashFeature(name string, level int32) uint64 {
 func (h hash) node(listeners []Listener, features []FeatureRange) hash {
 	h = h.word(uint64(len(listeners)))
 	for _, l := range listeners {
-		h = h.text(l.Name).text(l.Host).word(uint64(l.Port))
+		h = h.text(l.Name).text(l.Host).word(uint64(l.Port)).text(l.SecurityProtocol)
 	}
 	h = h.word(uint64(len(features)))
 	for _, f := range features {

@@ -5,6 +5,8 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/quorate/quorate/internal/security/acl"
+	"github.com/quorate/quorate/internal/security/secret"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
@@ -46,6 +48,12 @@ type state struct {
 	configs            tree[configKey, string]
 	features           tree[string, int32]
 
+	acls          acl.Set
+	credentials   tree[credentialKey, *ScramCredential]
+	users         int // number of different users in credentials
+	clusterSecret secret.Secret
+	quotas        tree[QuotaID, float64]
+
 	nextProducerID int64
 	lineage        Lineage
 
@@ -70,6 +78,8 @@ func newState() state {
 		pending:            tree[UUID, *PendingDeletion]{compare: compareUUID},
 		configs:            tree[configKey, string]{compare: configKey.compare},
 		features:           tree[string, int32]{compare: strings.Compare},
+		credentials:        tree[credentialKey, *ScramCredential]{compare: credentialKey.compare},
+		quotas:             tree[QuotaID, float64]{compare: QuotaID.compare},
 		indexes:            indexes{brokers: tree[BrokerID, *brokerIndex]{compare: cmp.Compare[BrokerID]}},
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/quorate/quorate/fsm/record"
+	"github.com/quorate/quorate/internal/security/secret"
 )
 
 // jsonFlushBytes is the number of bytes that are collected before they are written to the writer.
@@ -19,6 +20,8 @@ const jsonFlushBytes = 32 << 10
 //   - Topics are ordered by name, and configs by key.
 //   - Topic ids and other UUIDs have Kafka's text form, and a chain has 16 hex digits.
 //   - The leader is -1 if there is none.
+//   - Secret values are hidden. ACLs, credentials and quotas are written from [SecurityMetadataVersion] on, so that
+//     nodes of different releases write the same bytes during an upgrade.
 //
 // The document is written in parts, so memory use does not depend on the size of the image. Errors come from w.
 func (im *Image) WriteJSON(w io.Writer) error {
@@ -59,8 +62,34 @@ func (im *Image) WriteJSON(w io.Writer) error {
 	for _, p := range im.pending.all() {
 		j.item().pending(p)
 	}
-	j.close(']').text("}\n")
-	return j.flush()
+	j.close(']')
+	if im.Feature(FeatureMetadataVersion) >= SecurityMetadataVersion {
+		im.writeSecurity(j)
+	}
+	return j.text("}\n").flush()
+}
+
+func (im *Image) writeSecurity(j *jsonWriter) {
+	j.text(`,"acls":`).open('[')
+	for e := range im.acls.All() {
+		j.item().text(`{"resourceType":`).string(e.Type.String()).text(`,"resourceName":`).string(e.Name)
+		j.text(`,"patternType":`).string(e.Pattern.String()).text(`,"principal":`).string(e.Principal).text(`,"host":`).string(e.Host)
+		j.text(`,"operation":`).string(e.Operation.String()).text(`,"permission":`).string(e.Permission.String()).text(`}`)
+	}
+	j.close(']').text(`,"scramCredentials":`).open('[')
+	for c := range im.ScramCredentials() {
+		j.item().text(`{"user":`).string(c.User).text(`,"mechanism":`).string(c.Mechanism.String()).text(`,"iterations":`).int(int64(c.Iterations))
+		j.text(`,"salt":`).string(secret.Hidden).text(`,"storedKey":`).string(secret.Hidden).text(`,"serverKey":`).string(secret.Hidden).text(`}`)
+	}
+	j.close(']').text(`,"clientQuotas":`).open('[')
+	for id, value := range im.quotas.all() {
+		j.item().text(`{"entity":`).open('{')
+		for _, p := range id.Entity.Parts() {
+			j.item().string(p.Type).text(`:`).optional(p.Name)
+		}
+		j.close('}').text(`,"key":`).string(id.Key).text(`,"value":`).text(strconv.FormatFloat(value, 'f', -1, 64)).text(`}`)
+	}
+	j.close(']')
 }
 
 func (im *Image) writeConfigs(j *jsonWriter) {
@@ -143,6 +172,13 @@ func (j *jsonWriter) string(s string) *jsonWriter {
 	return j
 }
 
+func (j *jsonWriter) optional(s *string) *jsonWriter {
+	if s == nil {
+		return j.text(`null`)
+	}
+	return j.string(*s)
+}
+
 func (j *jsonWriter) ids(name string, ids []BrokerID) *jsonWriter {
 	j.b = append(j.b, name...)
 	j.b = record.AppendIDs(j.b, ids)
@@ -157,12 +193,7 @@ func (j *jsonWriter) broker(b *Broker) {
 	j.text(`,"fenced":`).bool(b.Fenced)
 	j.text(`,"inControlledShutdown":`).bool(b.InControlledShutdown)
 	j.text(`,"controlledShutdownOffset":`).int(int64(b.ControlledShutdownOffset))
-	j.text(`,"rack":`)
-	if b.Rack == nil {
-		j.text(`null`)
-	} else {
-		j.string(*b.Rack)
-	}
+	j.text(`,"rack":`).optional(b.Rack)
 	j.text(`,"stopKind":`).string(strings.TrimPrefix(b.StopKind.String(), "STOP_KIND_")).text(`,"previousEpoch":`).int(int64(b.PreviousEpoch))
 	j.text(`,"lostReplicas":`).int(int64(b.LostReplicas)).text(`,"stateSinceMs":`).int(b.StateSinceMs)
 	j.node(b.Listeners, b.Features).text(`}`)
@@ -171,7 +202,11 @@ func (j *jsonWriter) broker(b *Broker) {
 func (j *jsonWriter) node(listeners []Listener, features []FeatureRange) *jsonWriter {
 	j.text(`,"listeners":`).open('[')
 	for _, l := range listeners {
-		j.item().text(`{"name":`).string(l.Name).text(`,"host":`).string(l.Host).text(`,"port":`).int(int64(l.Port)).text(`}`)
+		j.item().text(`{"name":`).string(l.Name).text(`,"host":`).string(l.Host).text(`,"port":`).int(int64(l.Port))
+		if l.SecurityProtocol != "" {
+			j.text(`,"securityProtocol":`).string(l.SecurityProtocol)
+		}
+		j.text(`}`)
 	}
 	j.close(']').text(`,"features":`).open('[')
 	for _, f := range features {

@@ -9,11 +9,11 @@ import (
 
 // Records returns the records from which the image can be built again, for example for a snapshot. Replaying them into
 // the Delta of [Load] gives an equal image. Their order is fixed: features, lineage, brokers, controllers, removed
-// controllers, topics by name with their partitions, configs, producer ids and pending deletions. Each record is newly
-// allocated.
+// controllers, topics by name with their partitions, configs, producer ids, pending deletions, ACLs, quotas and
+// credentials. Each record is newly allocated. The records contain secret fields.
 func (im *Image) Records() iter.Seq[*metadatapb.Record] {
 	return func(yield func(*metadatapb.Record) bool) {
-		_ = im.clusterRecords(yield) && im.topicRecords(yield) && im.otherRecords(yield)
+		_ = im.clusterRecords(yield) && im.topicRecords(yield) && im.otherRecords(yield) && im.securityRecords(yield)
 	}
 }
 
@@ -84,6 +84,20 @@ func (im *Image) otherRecords(yield func(*metadatapb.Record) bool) bool {
 	return true
 }
 
+func (im *Image) securityRecords(yield func(*metadatapb.Record) bool) bool {
+	for e := range im.acls.All() {
+		if !yield(&metadatapb.Record{Kind: &metadatapb.Record_Acl{Acl: ACLRecord(e)}}) {
+			return false
+		}
+	}
+	for id, value := range im.quotas.all() {
+		if !yield(id.Record(&value)) {
+			return false
+		}
+	}
+	return im.credentialRecords(yield)
+}
+
 // EncodedRecords returns the records of [Image.Records] in encoded form. Each slice is valid only until the next
 // record.
 func (im *Image) EncodedRecords() iter.Seq[[]byte] {
@@ -96,7 +110,7 @@ func (im *Image) EncodedRecords() iter.Seq[[]byte] {
 			}
 			return yield(buf)
 		}
-		_ = im.clusterRecords(encoded) && im.encodedTopics(encoded, yield) && im.otherRecords(encoded)
+		_ = im.clusterRecords(encoded) && im.encodedTopics(encoded, yield) && im.otherRecords(encoded) && im.securityRecords(encoded)
 	}
 }
 
@@ -152,7 +166,10 @@ func (p *Partition) fill(m *metadatapb.Partition) {
 // RecordCount returns the number of records that [Image.Records] returns.
 func (im *Image) RecordCount() int {
 	n := im.features.n + im.brokers.n + im.controllers.n + im.removedControllers.n + im.TopicCount() + im.partitionCount + im.configs.n + im.pending.n
-	n += len(im.lineage.records())
+	n += len(im.lineage.records()) + im.acls.Len() + im.quotas.n + im.credentials.n
+	if !im.clusterSecret.IsZero() {
+		n++
+	}
 	if im.nextProducerID > 0 {
 		n++
 	}
@@ -230,7 +247,7 @@ func (p *Partition) recoveryState() metadatapb.LeaderRecoveryState {
 func listenerRecords(list []Listener) []*metadatapb.Listener {
 	var out []*metadatapb.Listener
 	for _, l := range list {
-		out = append(out, &metadatapb.Listener{Name: l.Name, Host: l.Host, Port: uint32(l.Port)})
+		out = append(out, &metadatapb.Listener{Name: l.Name, Host: l.Host, Port: uint32(l.Port), SecurityProtocol: l.SecurityProtocol})
 	}
 	return out
 }

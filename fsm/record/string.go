@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/quorate/quorate/internal/security/secret"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
@@ -22,7 +23,7 @@ func Kind(r *metadatapb.Record) string {
 
 // String returns a record as one line in a fixed format: its kind, then its fields in the order of the message. Fields
 // that are not set and empty lists are omitted. But a number that is not optional is written even if it is 0. UUIDs
-// have Kafka's text form. Enum values have no prefix.
+// have Kafka's text form. Enum values have no prefix. The value of a secret field is always [hidden].
 func String(r *metadatapb.Record) string {
 	m := r.ProtoReflect()
 	fd := m.WhichOneof(m.Descriptor().Oneofs().Get(0))
@@ -37,6 +38,10 @@ func appendMessage(b []byte, m protoreflect.Message) []byte {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		fd := fields.Get(i)
+		if isSecret(fd) {
+			b = append(append(append(b, ' '), fd.Name()...), "="+secret.Hidden...)
+			continue
+		}
 		if !m.Has(fd) && (fd.HasPresence() || fd.IsList() || !isNumber(fd.Kind())) {
 			continue
 		}

@@ -32,30 +32,36 @@ var repeats = map[string]Repeat{
 	controllerpb.OperatorApi_AlterConfigs_FullMethodName:                RepeatOnce,
 	controllerpb.OperatorApi_AlterPartitionReassignments_FullMethodName: RepeatOnce,
 	// Repeating these requests has no effect if the first one succeeded.
-	controllerpb.OperatorApi_AddController_FullMethodName:      RepeatOnce,
-	controllerpb.OperatorApi_RemoveController_FullMethodName:   RepeatOnce,
-	controllerpb.OperatorApi_TransferLeadership_FullMethodName: RepeatOnce,
-	controllerpb.OperatorApi_UpdateFeatures_FullMethodName:     RepeatOnce, // a level that is already finalized is not written again
-	controllerpb.OperatorApi_ConfirmLineage_FullMethodName:     RepeatOnce,
-	controllerpb.ReaderApi_ListReassignments_FullMethodName:    RepeatAlways,
-	controllerpb.ReaderApi_DescribeConfigs_FullMethodName:      RepeatAlways,
-	controllerpb.ReaderApi_DescribeFeatures_FullMethodName:     RepeatAlways,
-	controllerpb.ReaderApi_ListDeletions_FullMethodName:        RepeatAlways,
-	controllerpb.ReaderApi_CheckStop_FullMethodName:            RepeatAlways,
-	controllerpb.ReaderApi_ReadLog_FullMethodName:              RepeatAlways,
-	controllerpb.ReaderApi_ReadHistory_FullMethodName:          RepeatAlways,
-	controllerpb.ReaderApi_DescribeTopics_FullMethodName:       RepeatAlways,
-	controllerpb.ReaderApi_ListBrokers_FullMethodName:          RepeatAlways,
-	controllerpb.ReaderApi_DumpImage_FullMethodName:            RepeatAlways,
-	controllerpb.ReaderApi_NodeStatus_FullMethodName:           RepeatAlways,
-	controllerpb.ReaderApi_WaitMetadata_FullMethodName:         RepeatAlways,
+	controllerpb.OperatorApi_AddController_FullMethodName:             RepeatOnce,
+	controllerpb.OperatorApi_RemoveController_FullMethodName:          RepeatOnce,
+	controllerpb.OperatorApi_TransferLeadership_FullMethodName:        RepeatOnce,
+	controllerpb.OperatorApi_UpdateFeatures_FullMethodName:            RepeatOnce, // a level that is already finalized is not written again
+	controllerpb.OperatorApi_ConfirmLineage_FullMethodName:            RepeatOnce,
+	controllerpb.OperatorApi_CreateAcls_FullMethodName:                RepeatOnce,
+	controllerpb.OperatorApi_AlterUserScramCredentials_FullMethodName: RepeatOnce,
+	controllerpb.OperatorApi_AlterClientQuotas_FullMethodName:         RepeatOnce,
+	controllerpb.ReaderApi_DescribeAcls_FullMethodName:                RepeatAlways,
+	controllerpb.ReaderApi_ListUsers_FullMethodName:                   RepeatAlways,
+	controllerpb.ReaderApi_CheckAccess_FullMethodName:                 RepeatAlways,
+	controllerpb.ReaderApi_ListReassignments_FullMethodName:           RepeatAlways,
+	controllerpb.ReaderApi_DescribeConfigs_FullMethodName:             RepeatAlways,
+	controllerpb.ReaderApi_DescribeFeatures_FullMethodName:            RepeatAlways,
+	controllerpb.ReaderApi_ListDeletions_FullMethodName:               RepeatAlways,
+	controllerpb.ReaderApi_CheckStop_FullMethodName:                   RepeatAlways,
+	controllerpb.ReaderApi_ReadLog_FullMethodName:                     RepeatAlways,
+	controllerpb.ReaderApi_ReadHistory_FullMethodName:                 RepeatAlways,
+	controllerpb.ReaderApi_DescribeTopics_FullMethodName:              RepeatAlways,
+	controllerpb.ReaderApi_ListBrokers_FullMethodName:                 RepeatAlways,
+	controllerpb.ReaderApi_DumpImage_FullMethodName:                   RepeatAlways,
+	controllerpb.ReaderApi_NodeStatus_FullMethodName:                  RepeatAlways,
+	controllerpb.ReaderApi_WaitMetadata_FullMethodName:                RepeatAlways,
 }
 
 // mayRepeat returns the rule for one request. It differs from the rule for the method in these cases:
 //   - A request that is only validated may always be repeated.
 //   - The creation of topics must not be repeated if the request has no topic ids.
 //   - A transfer of the leadership must not be repeated if the request does not name the new leader.
-//   - A cancellation of a reassignment must not be repeated.
+//   - A cancellation of a reassignment and a deletion of a credential must not be repeated.
 func mayRepeat(method string, request any) Repeat {
 	if r, ok := request.(interface{ GetValidateOnly() bool }); ok && r.GetValidateOnly() {
 		return RepeatAlways
@@ -64,6 +70,12 @@ func mayRepeat(method string, request any) Repeat {
 	case *controllerpb.CreateTopicsRequest:
 		for _, t := range r.GetTopics() {
 			if len(t.GetTopicId()) == 0 {
+				return RepeatNever
+			}
+		}
+	case *controllerpb.AlterUserScramCredentialsRequest:
+		for _, u := range r.GetUsers() {
+			if len(u.GetPasswords()) == 0 || len(u.GetDeletions()) > 0 {
 				return RepeatNever
 			}
 		}

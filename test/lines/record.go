@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/fsm/record"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
@@ -62,7 +63,7 @@ func Record(im *image.Image, r *metadatapb.Record) string {
 	case *metadatapb.Record_ProducerIds:
 		return fmt.Sprintf("ProducerIds broker=%d next=%d", k.ProducerIds.BrokerId, k.ProducerIds.NextProducerId)
 	}
-	return fmt.Sprintf("%v", r)
+	return record.String(r)
 }
 
 func change(im *image.Image, c *metadatapb.PartitionChange) string {

@@ -39,6 +39,19 @@ func (s Set) Has(e Entry) bool {
 	return found
 }
 
+// Equal reports whether two sets have the same entries.
+func (s Set) Equal(o Set) bool {
+	if s == o || s.n != o.n {
+		return s == o
+	}
+	for e := range s.All() {
+		if !o.Has(e) {
+			return false
+		}
+	}
+	return true
+}
+
 // With returns the set with the entry. It panics unless [Entry.Concrete] reports true.
 func (s Set) With(e Entry) Set {
 	if !e.Concrete() {

@@ -3661,7 +3661,7 @@ var File_controller_v1_controller_proto protoreflect.FileDescriptor
 
 const file_controller_v1_controller_proto_rawDesc = "" +
 	"\n" +
-	"\x1econtroller/v1/controller.proto\x12\x15quorate.controller.v1\x1a\x1econtroller/v1/error_code.proto\x1a\x1acontroller/v1/quorum.proto\x1a\x18metadata/v1/record.proto\"\xfb\x04\n" +
+	"\x1econtroller/v1/controller.proto\x12\x15quorate.controller.v1\x1a\x1econtroller/v1/error_code.proto\x1a\x1acontroller/v1/quorum.proto\x1a\x1ccontroller/v1/security.proto\x1a\x18metadata/v1/record.proto\"\xfb\x04\n" +
 	"\x15RegisterBrokerRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -3967,8 +3967,7 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\x0fBrokerHeartbeat\x12-.quorate.controller.v1.BrokerHeartbeatRequest\x1a..quorate.controller.v1.BrokerHeartbeatResponse\x12m\n" +
 	"\x0eAlterPartition\x12,.quorate.controller.v1.AlterPartitionRequest\x1a-.quorate.controller.v1.AlterPartitionResponse\x12|\n" +
 	"\x13AllocateProducerIds\x121.quorate.controller.v1.AllocateProducerIdsRequest\x1a2.quorate.controller.v1.AllocateProducerIdsResponse\x12p\n" +
-	"\x0fReportDeletions\x12-.quorate.controller.v1.ReportDeletionsRequest\x1a..quorate.controller.v1.ReportDeletionsResponse2\xec\n" +
-	"\n" +
+	"\x0fReportDeletions\x12-.quorate.controller.v1.ReportDeletionsRequest\x1a..quorate.controller.v1.ReportDeletionsResponse2\xbb\x0e\n" +
 	"\vOperatorApi\x12g\n" +
 	"\fCreateTopics\x12*.quorate.controller.v1.CreateTopicsRequest\x1a+.quorate.controller.v1.CreateTopicsResponse\x12g\n" +
 	"\fDeleteTopics\x12*.quorate.controller.v1.DeleteTopicsRequest\x1a+.quorate.controller.v1.DeleteTopicsResponse\x12s\n" +
@@ -3981,7 +3980,13 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\x0eConfirmLineage\x12,.quorate.controller.v1.ConfirmLineageRequest\x1a-.quorate.controller.v1.ConfirmLineageResponse\x12j\n" +
 	"\rAddController\x12+.quorate.controller.v1.AddControllerRequest\x1a,.quorate.controller.v1.AddControllerResponse\x12s\n" +
 	"\x10RemoveController\x12..quorate.controller.v1.RemoveControllerRequest\x1a/.quorate.controller.v1.RemoveControllerResponse\x12y\n" +
-	"\x12TransferLeadership\x120.quorate.controller.v1.TransferLeadershipRequest\x1a1.quorate.controller.v1.TransferLeadershipResponse2\x8a\x01\n" +
+	"\x12TransferLeadership\x120.quorate.controller.v1.TransferLeadershipRequest\x1a1.quorate.controller.v1.TransferLeadershipResponse\x12a\n" +
+	"\n" +
+	"CreateAcls\x12(.quorate.controller.v1.CreateAclsRequest\x1a).quorate.controller.v1.CreateAclsResponse\x12a\n" +
+	"\n" +
+	"DeleteAcls\x12(.quorate.controller.v1.DeleteAclsRequest\x1a).quorate.controller.v1.DeleteAclsResponse\x12\x8e\x01\n" +
+	"\x19AlterUserScramCredentials\x127.quorate.controller.v1.AlterUserScramCredentialsRequest\x1a8.quorate.controller.v1.AlterUserScramCredentialsResponse\x12v\n" +
+	"\x11AlterClientQuotas\x12/.quorate.controller.v1.AlterClientQuotasRequest\x1a0.quorate.controller.v1.AlterClientQuotasResponse2\x8a\x01\n" +
 	"\rControllerApi\x12y\n" +
 	"\x12RegisterController\x120.quorate.controller.v1.RegisterControllerRequest\x1a1.quorate.controller.v1.RegisterControllerResponseB=Z;github.com/quorate/quorate/proto/controller/v1;controllerpbb\x06proto3"
 
@@ -4069,9 +4074,17 @@ var file_controller_v1_controller_proto_goTypes = []any{
 	(*AddControllerRequest)(nil),                // 66: quorate.controller.v1.AddControllerRequest
 	(*RemoveControllerRequest)(nil),             // 67: quorate.controller.v1.RemoveControllerRequest
 	(*TransferLeadershipRequest)(nil),           // 68: quorate.controller.v1.TransferLeadershipRequest
-	(*AddControllerResponse)(nil),               // 69: quorate.controller.v1.AddControllerResponse
-	(*RemoveControllerResponse)(nil),            // 70: quorate.controller.v1.RemoveControllerResponse
-	(*TransferLeadershipResponse)(nil),          // 71: quorate.controller.v1.TransferLeadershipResponse
+	(*CreateAclsRequest)(nil),                   // 69: quorate.controller.v1.CreateAclsRequest
+	(*DeleteAclsRequest)(nil),                   // 70: quorate.controller.v1.DeleteAclsRequest
+	(*AlterUserScramCredentialsRequest)(nil),    // 71: quorate.controller.v1.AlterUserScramCredentialsRequest
+	(*AlterClientQuotasRequest)(nil),            // 72: quorate.controller.v1.AlterClientQuotasRequest
+	(*AddControllerResponse)(nil),               // 73: quorate.controller.v1.AddControllerResponse
+	(*RemoveControllerResponse)(nil),            // 74: quorate.controller.v1.RemoveControllerResponse
+	(*TransferLeadershipResponse)(nil),          // 75: quorate.controller.v1.TransferLeadershipResponse
+	(*CreateAclsResponse)(nil),                  // 76: quorate.controller.v1.CreateAclsResponse
+	(*DeleteAclsResponse)(nil),                  // 77: quorate.controller.v1.DeleteAclsResponse
+	(*AlterUserScramCredentialsResponse)(nil),   // 78: quorate.controller.v1.AlterUserScramCredentialsResponse
+	(*AlterClientQuotasResponse)(nil),           // 79: quorate.controller.v1.AlterClientQuotasResponse
 }
 var file_controller_v1_controller_proto_depIdxs = []int32{
 	56, // 0: quorate.controller.v1.RegisterBrokerRequest.listeners:type_name -> quorate.metadata.v1.Listener
@@ -4147,27 +4160,35 @@ var file_controller_v1_controller_proto_depIdxs = []int32{
 	66, // 70: quorate.controller.v1.OperatorApi.AddController:input_type -> quorate.controller.v1.AddControllerRequest
 	67, // 71: quorate.controller.v1.OperatorApi.RemoveController:input_type -> quorate.controller.v1.RemoveControllerRequest
 	68, // 72: quorate.controller.v1.OperatorApi.TransferLeadership:input_type -> quorate.controller.v1.TransferLeadershipRequest
-	52, // 73: quorate.controller.v1.ControllerApi.RegisterController:input_type -> quorate.controller.v1.RegisterControllerRequest
-	5,  // 74: quorate.controller.v1.BrokerApi.RegisterBroker:output_type -> quorate.controller.v1.RegisterBrokerResponse
-	7,  // 75: quorate.controller.v1.BrokerApi.BrokerHeartbeat:output_type -> quorate.controller.v1.BrokerHeartbeatResponse
-	12, // 76: quorate.controller.v1.BrokerApi.AlterPartition:output_type -> quorate.controller.v1.AlterPartitionResponse
-	16, // 77: quorate.controller.v1.BrokerApi.AllocateProducerIds:output_type -> quorate.controller.v1.AllocateProducerIdsResponse
-	19, // 78: quorate.controller.v1.BrokerApi.ReportDeletions:output_type -> quorate.controller.v1.ReportDeletionsResponse
-	24, // 79: quorate.controller.v1.OperatorApi.CreateTopics:output_type -> quorate.controller.v1.CreateTopicsResponse
-	28, // 80: quorate.controller.v1.OperatorApi.DeleteTopics:output_type -> quorate.controller.v1.DeleteTopicsResponse
-	32, // 81: quorate.controller.v1.OperatorApi.CreatePartitions:output_type -> quorate.controller.v1.CreatePartitionsResponse
-	37, // 82: quorate.controller.v1.OperatorApi.AlterConfigs:output_type -> quorate.controller.v1.AlterConfigsResponse
-	41, // 83: quorate.controller.v1.OperatorApi.ElectLeaders:output_type -> quorate.controller.v1.ElectLeadersResponse
-	45, // 84: quorate.controller.v1.OperatorApi.AlterPartitionReassignments:output_type -> quorate.controller.v1.AlterPartitionReassignmentsResponse
-	48, // 85: quorate.controller.v1.OperatorApi.UnregisterBroker:output_type -> quorate.controller.v1.UnregisterBrokerResponse
-	51, // 86: quorate.controller.v1.OperatorApi.UpdateFeatures:output_type -> quorate.controller.v1.UpdateFeaturesResponse
-	55, // 87: quorate.controller.v1.OperatorApi.ConfirmLineage:output_type -> quorate.controller.v1.ConfirmLineageResponse
-	69, // 88: quorate.controller.v1.OperatorApi.AddController:output_type -> quorate.controller.v1.AddControllerResponse
-	70, // 89: quorate.controller.v1.OperatorApi.RemoveController:output_type -> quorate.controller.v1.RemoveControllerResponse
-	71, // 90: quorate.controller.v1.OperatorApi.TransferLeadership:output_type -> quorate.controller.v1.TransferLeadershipResponse
-	53, // 91: quorate.controller.v1.ControllerApi.RegisterController:output_type -> quorate.controller.v1.RegisterControllerResponse
-	74, // [74:92] is the sub-list for method output_type
-	56, // [56:74] is the sub-list for method input_type
+	69, // 73: quorate.controller.v1.OperatorApi.CreateAcls:input_type -> quorate.controller.v1.CreateAclsRequest
+	70, // 74: quorate.controller.v1.OperatorApi.DeleteAcls:input_type -> quorate.controller.v1.DeleteAclsRequest
+	71, // 75: quorate.controller.v1.OperatorApi.AlterUserScramCredentials:input_type -> quorate.controller.v1.AlterUserScramCredentialsRequest
+	72, // 76: quorate.controller.v1.OperatorApi.AlterClientQuotas:input_type -> quorate.controller.v1.AlterClientQuotasRequest
+	52, // 77: quorate.controller.v1.ControllerApi.RegisterController:input_type -> quorate.controller.v1.RegisterControllerRequest
+	5,  // 78: quorate.controller.v1.BrokerApi.RegisterBroker:output_type -> quorate.controller.v1.RegisterBrokerResponse
+	7,  // 79: quorate.controller.v1.BrokerApi.BrokerHeartbeat:output_type -> quorate.controller.v1.BrokerHeartbeatResponse
+	12, // 80: quorate.controller.v1.BrokerApi.AlterPartition:output_type -> quorate.controller.v1.AlterPartitionResponse
+	16, // 81: quorate.controller.v1.BrokerApi.AllocateProducerIds:output_type -> quorate.controller.v1.AllocateProducerIdsResponse
+	19, // 82: quorate.controller.v1.BrokerApi.ReportDeletions:output_type -> quorate.controller.v1.ReportDeletionsResponse
+	24, // 83: quorate.controller.v1.OperatorApi.CreateTopics:output_type -> quorate.controller.v1.CreateTopicsResponse
+	28, // 84: quorate.controller.v1.OperatorApi.DeleteTopics:output_type -> quorate.controller.v1.DeleteTopicsResponse
+	32, // 85: quorate.controller.v1.OperatorApi.CreatePartitions:output_type -> quorate.controller.v1.CreatePartitionsResponse
+	37, // 86: quorate.controller.v1.OperatorApi.AlterConfigs:output_type -> quorate.controller.v1.AlterConfigsResponse
+	41, // 87: quorate.controller.v1.OperatorApi.ElectLeaders:output_type -> quorate.controller.v1.ElectLeadersResponse
+	45, // 88: quorate.controller.v1.OperatorApi.AlterPartitionReassignments:output_type -> quorate.controller.v1.AlterPartitionReassignmentsResponse
+	48, // 89: quorate.controller.v1.OperatorApi.UnregisterBroker:output_type -> quorate.controller.v1.UnregisterBrokerResponse
+	51, // 90: quorate.controller.v1.OperatorApi.UpdateFeatures:output_type -> quorate.controller.v1.UpdateFeaturesResponse
+	55, // 91: quorate.controller.v1.OperatorApi.ConfirmLineage:output_type -> quorate.controller.v1.ConfirmLineageResponse
+	73, // 92: quorate.controller.v1.OperatorApi.AddController:output_type -> quorate.controller.v1.AddControllerResponse
+	74, // 93: quorate.controller.v1.OperatorApi.RemoveController:output_type -> quorate.controller.v1.RemoveControllerResponse
+	75, // 94: quorate.controller.v1.OperatorApi.TransferLeadership:output_type -> quorate.controller.v1.TransferLeadershipResponse
+	76, // 95: quorate.controller.v1.OperatorApi.CreateAcls:output_type -> quorate.controller.v1.CreateAclsResponse
+	77, // 96: quorate.controller.v1.OperatorApi.DeleteAcls:output_type -> quorate.controller.v1.DeleteAclsResponse
+	78, // 97: quorate.controller.v1.OperatorApi.AlterUserScramCredentials:output_type -> quorate.controller.v1.AlterUserScramCredentialsResponse
+	79, // 98: quorate.controller.v1.OperatorApi.AlterClientQuotas:output_type -> quorate.controller.v1.AlterClientQuotasResponse
+	53, // 99: quorate.controller.v1.ControllerApi.RegisterController:output_type -> quorate.controller.v1.RegisterControllerResponse
+	78, // [78:100] is the sub-list for method output_type
+	56, // [56:78] is the sub-list for method input_type
 	56, // [56:56] is the sub-list for extension type_name
 	56, // [56:56] is the sub-list for extension extendee
 	0,  // [0:56] is the sub-list for field type_name
@@ -4180,6 +4201,7 @@ func file_controller_v1_controller_proto_init() {
 	}
 	file_controller_v1_error_code_proto_init()
 	file_controller_v1_quorum_proto_init()
+	file_controller_v1_security_proto_init()
 	file_controller_v1_controller_proto_msgTypes[0].OneofWrappers = []any{}
 	file_controller_v1_controller_proto_msgTypes[7].OneofWrappers = []any{}
 	file_controller_v1_controller_proto_msgTypes[11].OneofWrappers = []any{}

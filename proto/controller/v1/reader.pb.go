@@ -1375,7 +1375,7 @@ func (x *ReadLogRequest) GetFromOldest() bool {
 	return false
 }
 
-// ReadLogResponse contains an entry or a gap.
+// ReadLogResponse contains an entry or a gap. Only controllers receive the secret fields of records.
 type ReadLogResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Entry         *EntryFrame            `protobuf:"bytes,1,opt,name=entry,proto3" json:"entry,omitempty"`
@@ -2975,7 +2975,8 @@ type NodeStatusResponse struct {
 	DiskSizeBytes int64 `protobuf:"varint,24,opt,name=disk_size_bytes,json=diskSizeBytes,proto3" json:"disk_size_bytes,omitempty"`
 	DiskFreeBytes int64 `protobuf:"varint,25,opt,name=disk_free_bytes,json=diskFreeBytes,proto3" json:"disk_free_bytes,omitempty"`
 	// Pending changes of the quorum. Only the active controller returns them.
-	Changes       []*QuorumChange `protobuf:"bytes,14,rep,name=changes,proto3" json:"changes,omitempty"`
+	Changes       []*QuorumChange   `protobuf:"bytes,14,rep,name=changes,proto3" json:"changes,omitempty"`
+	Listeners     []*ListenerStatus `protobuf:"bytes,26,rep,name=listeners,proto3" json:"listeners,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3150,6 +3151,76 @@ func (x *NodeStatusResponse) GetChanges() []*QuorumChange {
 	return nil
 }
 
+func (x *NodeStatusResponse) GetListeners() []*ListenerStatus {
+	if x != nil {
+		return x.Listeners
+	}
+	return nil
+}
+
+// ListenerStatus describes how a listener of a node is protected.
+type ListenerStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// For GRPC and RAFT, this is the value of node.security.protocol.
+	SecurityProtocol string `protobuf:"bytes,2,opt,name=security_protocol,json=securityProtocol,proto3" json:"security_protocol,omitempty"`
+	// The listener accepts peers from other machines without authentication.
+	Insecure      bool `protobuf:"varint,3,opt,name=insecure,proto3" json:"insecure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListenerStatus) Reset() {
+	*x = ListenerStatus{}
+	mi := &file_controller_v1_reader_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListenerStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListenerStatus) ProtoMessage() {}
+
+func (x *ListenerStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_controller_v1_reader_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListenerStatus.ProtoReflect.Descriptor instead.
+func (*ListenerStatus) Descriptor() ([]byte, []int) {
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *ListenerStatus) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ListenerStatus) GetSecurityProtocol() string {
+	if x != nil {
+		return x.SecurityProtocol
+	}
+	return ""
+}
+
+func (x *ListenerStatus) GetInsecure() bool {
+	if x != nil {
+		return x.Insecure
+	}
+	return false
+}
+
 // QuorumChange is a pending change of the quorum or of feature levels.
 type QuorumChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3163,7 +3234,7 @@ type QuorumChange struct {
 
 func (x *QuorumChange) Reset() {
 	*x = QuorumChange{}
-	mi := &file_controller_v1_reader_proto_msgTypes[43]
+	mi := &file_controller_v1_reader_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3175,7 +3246,7 @@ func (x *QuorumChange) String() string {
 func (*QuorumChange) ProtoMessage() {}
 
 func (x *QuorumChange) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[43]
+	mi := &file_controller_v1_reader_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3188,7 +3259,7 @@ func (x *QuorumChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumChange.ProtoReflect.Descriptor instead.
 func (*QuorumChange) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{43}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *QuorumChange) GetWhat() string {
@@ -3219,7 +3290,7 @@ type QuorumMember struct {
 
 func (x *QuorumMember) Reset() {
 	*x = QuorumMember{}
-	mi := &file_controller_v1_reader_proto_msgTypes[44]
+	mi := &file_controller_v1_reader_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3302,7 @@ func (x *QuorumMember) String() string {
 func (*QuorumMember) ProtoMessage() {}
 
 func (x *QuorumMember) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[44]
+	mi := &file_controller_v1_reader_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3315,7 @@ func (x *QuorumMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumMember.ProtoReflect.Descriptor instead.
 func (*QuorumMember) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{44}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *QuorumMember) GetNodeId() int32 {
@@ -3293,7 +3364,7 @@ type WaitMetadataRequest struct {
 
 func (x *WaitMetadataRequest) Reset() {
 	*x = WaitMetadataRequest{}
-	mi := &file_controller_v1_reader_proto_msgTypes[45]
+	mi := &file_controller_v1_reader_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3305,7 +3376,7 @@ func (x *WaitMetadataRequest) String() string {
 func (*WaitMetadataRequest) ProtoMessage() {}
 
 func (x *WaitMetadataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[45]
+	mi := &file_controller_v1_reader_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3318,7 +3389,7 @@ func (x *WaitMetadataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitMetadataRequest.ProtoReflect.Descriptor instead.
 func (*WaitMetadataRequest) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{45}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *WaitMetadataRequest) GetMetadataOffset() int64 {
@@ -3344,7 +3415,7 @@ type WaitMetadataResponse struct {
 
 func (x *WaitMetadataResponse) Reset() {
 	*x = WaitMetadataResponse{}
-	mi := &file_controller_v1_reader_proto_msgTypes[46]
+	mi := &file_controller_v1_reader_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3356,7 +3427,7 @@ func (x *WaitMetadataResponse) String() string {
 func (*WaitMetadataResponse) ProtoMessage() {}
 
 func (x *WaitMetadataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[46]
+	mi := &file_controller_v1_reader_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3369,7 +3440,7 @@ func (x *WaitMetadataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitMetadataResponse.ProtoReflect.Descriptor instead.
 func (*WaitMetadataResponse) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{46}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *WaitMetadataResponse) GetMetadataOffset() int64 {
@@ -3379,11 +3450,438 @@ func (x *WaitMetadataResponse) GetMetadataOffset() int64 {
 	return 0
 }
 
+type DescribeAclsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Options       *ReadOptions           `protobuf:"bytes,1,opt,name=options,proto3" json:"options,omitempty"`
+	Filter        *AclFilter             `protobuf:"bytes,2,opt,name=filter,proto3" json:"filter,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeAclsRequest) Reset() {
+	*x = DescribeAclsRequest{}
+	mi := &file_controller_v1_reader_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeAclsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeAclsRequest) ProtoMessage() {}
+
+func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_controller_v1_reader_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
+func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *DescribeAclsRequest) GetOptions() *ReadOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+func (x *DescribeAclsRequest) GetFilter() *AclFilter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
+// DescribeAclsResponse is one part of the result, which is ordered by resource type, principal and resource name.
+type DescribeAclsResponse struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	MetadataOffset int64                  `protobuf:"varint,1,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
+	Acls           []*v1.Acl              `protobuf:"bytes,2,rep,name=acls,proto3" json:"acls,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *DescribeAclsResponse) Reset() {
+	*x = DescribeAclsResponse{}
+	mi := &file_controller_v1_reader_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeAclsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeAclsResponse) ProtoMessage() {}
+
+func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_controller_v1_reader_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
+func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *DescribeAclsResponse) GetMetadataOffset() int64 {
+	if x != nil {
+		return x.MetadataOffset
+	}
+	return 0
+}
+
+func (x *DescribeAclsResponse) GetAcls() []*v1.Acl {
+	if x != nil {
+		return x.Acls
+	}
+	return nil
+}
+
+type ListUsersRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Options       *ReadOptions           `protobuf:"bytes,1,opt,name=options,proto3" json:"options,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListUsersRequest) Reset() {
+	*x = ListUsersRequest{}
+	mi := &file_controller_v1_reader_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUsersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUsersRequest) ProtoMessage() {}
+
+func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_controller_v1_reader_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
+func (*ListUsersRequest) Descriptor() ([]byte, []int) {
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *ListUsersRequest) GetOptions() *ReadOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+// ListUsersResponse is one part of the result, which is ordered by user and mechanism.
+type ListUsersResponse struct {
+	state          protoimpl.MessageState   `protogen:"open.v1"`
+	MetadataOffset int64                    `protobuf:"varint,1,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
+	Credentials    []*CredentialDescription `protobuf:"bytes,2,rep,name=credentials,proto3" json:"credentials,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ListUsersResponse) Reset() {
+	*x = ListUsersResponse{}
+	mi := &file_controller_v1_reader_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUsersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUsersResponse) ProtoMessage() {}
+
+func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_controller_v1_reader_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
+func (*ListUsersResponse) Descriptor() ([]byte, []int) {
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *ListUsersResponse) GetMetadataOffset() int64 {
+	if x != nil {
+		return x.MetadataOffset
+	}
+	return 0
+}
+
+func (x *ListUsersResponse) GetCredentials() []*CredentialDescription {
+	if x != nil {
+		return x.Credentials
+	}
+	return nil
+}
+
+type CredentialDescription struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Mechanism     v1.ScramMechanism      `protobuf:"varint,2,opt,name=mechanism,proto3,enum=quorate.metadata.v1.ScramMechanism" json:"mechanism,omitempty"`
+	Iterations    int32                  `protobuf:"varint,3,opt,name=iterations,proto3" json:"iterations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CredentialDescription) Reset() {
+	*x = CredentialDescription{}
+	mi := &file_controller_v1_reader_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CredentialDescription) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CredentialDescription) ProtoMessage() {}
+
+func (x *CredentialDescription) ProtoReflect() protoreflect.Message {
+	mi := &file_controller_v1_reader_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CredentialDescription.ProtoReflect.Descriptor instead.
+func (*CredentialDescription) Descriptor() ([]byte, []int) {
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *CredentialDescription) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *CredentialDescription) GetMechanism() v1.ScramMechanism {
+	if x != nil {
+		return x.Mechanism
+	}
+	return v1.ScramMechanism(0)
+}
+
+func (x *CredentialDescription) GetIterations() int32 {
+	if x != nil {
+		return x.Iterations
+	}
+	return 0
+}
+
+type CheckAccessRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Options   *ReadOptions           `protobuf:"bytes,1,opt,name=options,proto3" json:"options,omitempty"`
+	Principal string                 `protobuf:"bytes,2,opt,name=principal,proto3" json:"principal,omitempty"`
+	// IP address of the client. Empty: ACLs that deny any address apply, and ACLs that allow only some addresses do not.
+	Address       string             `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
+	Operation     v1.AclOperation    `protobuf:"varint,4,opt,name=operation,proto3,enum=quorate.metadata.v1.AclOperation" json:"operation,omitempty"`
+	ResourceType  v1.AclResourceType `protobuf:"varint,5,opt,name=resource_type,json=resourceType,proto3,enum=quorate.metadata.v1.AclResourceType" json:"resource_type,omitempty"`
+	ResourceName  string             `protobuf:"bytes,6,opt,name=resource_name,json=resourceName,proto3" json:"resource_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckAccessRequest) Reset() {
+	*x = CheckAccessRequest{}
+	mi := &file_controller_v1_reader_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckAccessRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckAccessRequest) ProtoMessage() {}
+
+func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_controller_v1_reader_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckAccessRequest.ProtoReflect.Descriptor instead.
+func (*CheckAccessRequest) Descriptor() ([]byte, []int) {
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *CheckAccessRequest) GetOptions() *ReadOptions {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+func (x *CheckAccessRequest) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *CheckAccessRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *CheckAccessRequest) GetOperation() v1.AclOperation {
+	if x != nil {
+		return x.Operation
+	}
+	return v1.AclOperation(0)
+}
+
+func (x *CheckAccessRequest) GetResourceType() v1.AclResourceType {
+	if x != nil {
+		return x.ResourceType
+	}
+	return v1.AclResourceType(0)
+}
+
+func (x *CheckAccessRequest) GetResourceName() string {
+	if x != nil {
+		return x.ResourceName
+	}
+	return ""
+}
+
+type CheckAccessResponse struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	MetadataOffset int64                  `protobuf:"varint,1,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
+	Allowed        bool                   `protobuf:"varint,2,opt,name=allowed,proto3" json:"allowed,omitempty"`
+	// The rule that decides, in words.
+	Rule string `protobuf:"bytes,3,opt,name=rule,proto3" json:"rule,omitempty"`
+	// The ACL that decides, if there is one.
+	Acl *v1.Acl `protobuf:"bytes,4,opt,name=acl,proto3" json:"acl,omitempty"`
+	// Whether the node enforces ACLs. If not, it allows everything, and the other fields describe what the ACLs would
+	// decide.
+	Enforced      bool `protobuf:"varint,5,opt,name=enforced,proto3" json:"enforced,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckAccessResponse) Reset() {
+	*x = CheckAccessResponse{}
+	mi := &file_controller_v1_reader_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckAccessResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckAccessResponse) ProtoMessage() {}
+
+func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_controller_v1_reader_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckAccessResponse.ProtoReflect.Descriptor instead.
+func (*CheckAccessResponse) Descriptor() ([]byte, []int) {
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *CheckAccessResponse) GetMetadataOffset() int64 {
+	if x != nil {
+		return x.MetadataOffset
+	}
+	return 0
+}
+
+func (x *CheckAccessResponse) GetAllowed() bool {
+	if x != nil {
+		return x.Allowed
+	}
+	return false
+}
+
+func (x *CheckAccessResponse) GetRule() string {
+	if x != nil {
+		return x.Rule
+	}
+	return ""
+}
+
+func (x *CheckAccessResponse) GetAcl() *v1.Acl {
+	if x != nil {
+		return x.Acl
+	}
+	return nil
+}
+
+func (x *CheckAccessResponse) GetEnforced() bool {
+	if x != nil {
+		return x.Enforced
+	}
+	return false
+}
+
 var File_controller_v1_reader_proto protoreflect.FileDescriptor
 
 const file_controller_v1_reader_proto_rawDesc = "" +
 	"\n" +
-	"\x1acontroller/v1/reader.proto\x12\x15quorate.controller.v1\x1a\x1econtroller/v1/error_code.proto\x1a\x1acontroller/v1/stream.proto\x1a\x17metadata/v1/entry.proto\x1a\x18metadata/v1/record.proto\"V\n" +
+	"\x1acontroller/v1/reader.proto\x12\x15quorate.controller.v1\x1a\x1econtroller/v1/error_code.proto\x1a\x1ccontroller/v1/security.proto\x1a\x1acontroller/v1/stream.proto\x1a\x17metadata/v1/entry.proto\x1a\x18metadata/v1/record.proto\x1a\x1ametadata/v1/security.proto\"V\n" +
 	"\vReadOptions\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\bR\x05local\x12\"\n" +
 	"\n" +
@@ -3574,7 +4072,7 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"_at_offset\"'\n" +
 	"\x11DumpImageResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"\x13\n" +
-	"\x11NodeStatusRequest\"\xee\x06\n" +
+	"\x11NodeStatusRequest\"\xb3\a\n" +
 	"\x12NodeStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -3597,8 +4095,13 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"\x0enewest_lineage\x18\x17 \x01(\x05R\rnewestLineage\x12&\n" +
 	"\x0fdisk_size_bytes\x18\x18 \x01(\x03R\rdiskSizeBytes\x12&\n" +
 	"\x0fdisk_free_bytes\x18\x19 \x01(\x03R\rdiskFreeBytes\x12=\n" +
-	"\achanges\x18\x0e \x03(\v2#.quorate.controller.v1.QuorumChangeR\achangesB\x14\n" +
-	"\x12_active_controller\"9\n" +
+	"\achanges\x18\x0e \x03(\v2#.quorate.controller.v1.QuorumChangeR\achanges\x12C\n" +
+	"\tlisteners\x18\x1a \x03(\v2%.quorate.controller.v1.ListenerStatusR\tlistenersB\x14\n" +
+	"\x12_active_controller\"m\n" +
+	"\x0eListenerStatus\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
+	"\x11security_protocol\x18\x02 \x01(\tR\x10securityProtocol\x12\x1a\n" +
+	"\binsecure\x18\x03 \x01(\bR\binsecure\"9\n" +
 	"\fQuorumChange\x12\x12\n" +
 	"\x04what\x18\x01 \x01(\tR\x04what\x12\x15\n" +
 	"\x06for_ms\x18\x02 \x01(\x03R\x05forMs\"\xa6\x01\n" +
@@ -3612,7 +4115,37 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\x12%\n" +
 	"\x0edeleted_topics\x18\x02 \x03(\fR\rdeletedTopics\"?\n" +
 	"\x14WaitMetadataResponse\x12'\n" +
-	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset*j\n" +
+	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\"\x8d\x01\n" +
+	"\x13DescribeAclsRequest\x12<\n" +
+	"\aoptions\x18\x01 \x01(\v2\".quorate.controller.v1.ReadOptionsR\aoptions\x128\n" +
+	"\x06filter\x18\x02 \x01(\v2 .quorate.controller.v1.AclFilterR\x06filter\"m\n" +
+	"\x14DescribeAclsResponse\x12'\n" +
+	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\x12,\n" +
+	"\x04acls\x18\x02 \x03(\v2\x18.quorate.metadata.v1.AclR\x04acls\"P\n" +
+	"\x10ListUsersRequest\x12<\n" +
+	"\aoptions\x18\x01 \x01(\v2\".quorate.controller.v1.ReadOptionsR\aoptions\"\x8c\x01\n" +
+	"\x11ListUsersResponse\x12'\n" +
+	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\x12N\n" +
+	"\vcredentials\x18\x02 \x03(\v2,.quorate.controller.v1.CredentialDescriptionR\vcredentials\"\x8e\x01\n" +
+	"\x15CredentialDescription\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12A\n" +
+	"\tmechanism\x18\x02 \x01(\x0e2#.quorate.metadata.v1.ScramMechanismR\tmechanism\x12\x1e\n" +
+	"\n" +
+	"iterations\x18\x03 \x01(\x05R\n" +
+	"iterations\"\xbb\x02\n" +
+	"\x12CheckAccessRequest\x12<\n" +
+	"\aoptions\x18\x01 \x01(\v2\".quorate.controller.v1.ReadOptionsR\aoptions\x12\x1c\n" +
+	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x18\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\x12?\n" +
+	"\toperation\x18\x04 \x01(\x0e2!.quorate.metadata.v1.AclOperationR\toperation\x12I\n" +
+	"\rresource_type\x18\x05 \x01(\x0e2$.quorate.metadata.v1.AclResourceTypeR\fresourceType\x12#\n" +
+	"\rresource_name\x18\x06 \x01(\tR\fresourceName\"\xb4\x01\n" +
+	"\x13CheckAccessResponse\x12'\n" +
+	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\x12\x18\n" +
+	"\aallowed\x18\x02 \x01(\bR\aallowed\x12\x12\n" +
+	"\x04rule\x18\x03 \x01(\tR\x04rule\x12*\n" +
+	"\x03acl\x18\x04 \x01(\v2\x18.quorate.metadata.v1.AclR\x03acl\x12\x1a\n" +
+	"\benforced\x18\x05 \x01(\bR\benforced*j\n" +
 	"\x0ePartitionState\x12\x1f\n" +
 	"\x1bPARTITION_STATE_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16PARTITION_STATE_ONLINE\x10\x01\x12\x1b\n" +
@@ -3640,7 +4173,7 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"\x15CONFIG_SOURCE_CLUSTER\x10\x03\x12\x18\n" +
 	"\x14CONFIG_SOURCE_STATIC\x10\x04\x12\x19\n" +
 	"\x15CONFIG_SOURCE_DEFAULT\x10\x05\x12\x17\n" +
-	"\x13CONFIG_SOURCE_GROUP\x10\b2\xff\t\n" +
+	"\x13CONFIG_SOURCE_GROUP\x10\b2\xb2\f\n" +
 	"\tReaderApi\x12o\n" +
 	"\x0eDescribeTopics\x12,.quorate.controller.v1.DescribeTopicsRequest\x1a-.quorate.controller.v1.DescribeTopicsResponse0\x01\x12d\n" +
 	"\vListBrokers\x12).quorate.controller.v1.ListBrokersRequest\x1a*.quorate.controller.v1.ListBrokersResponse\x12v\n" +
@@ -3654,7 +4187,10 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"\tDumpImage\x12'.quorate.controller.v1.DumpImageRequest\x1a(.quorate.controller.v1.DumpImageResponse0\x01\x12a\n" +
 	"\n" +
 	"NodeStatus\x12(.quorate.controller.v1.NodeStatusRequest\x1a).quorate.controller.v1.NodeStatusResponse\x12g\n" +
-	"\fWaitMetadata\x12*.quorate.controller.v1.WaitMetadataRequest\x1a+.quorate.controller.v1.WaitMetadataResponseB=Z;github.com/quorate/quorate/proto/controller/v1;controllerpbb\x06proto3"
+	"\fWaitMetadata\x12*.quorate.controller.v1.WaitMetadataRequest\x1a+.quorate.controller.v1.WaitMetadataResponse\x12i\n" +
+	"\fDescribeAcls\x12*.quorate.controller.v1.DescribeAclsRequest\x1a+.quorate.controller.v1.DescribeAclsResponse0\x01\x12`\n" +
+	"\tListUsers\x12'.quorate.controller.v1.ListUsersRequest\x1a(.quorate.controller.v1.ListUsersResponse0\x01\x12d\n" +
+	"\vCheckAccess\x12).quorate.controller.v1.CheckAccessRequest\x1a*.quorate.controller.v1.CheckAccessResponseB=Z;github.com/quorate/quorate/proto/controller/v1;controllerpbb\x06proto3"
 
 var (
 	file_controller_v1_reader_proto_rawDescOnce sync.Once
@@ -3669,7 +4205,7 @@ func file_controller_v1_reader_proto_rawDescGZIP() []byte {
 }
 
 var file_controller_v1_reader_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_controller_v1_reader_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_controller_v1_reader_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_controller_v1_reader_proto_goTypes = []any{
 	(PartitionState)(0),               // 0: quorate.controller.v1.PartitionState
 	(ReplicaState)(0),                 // 1: quorate.controller.v1.ReplicaState
@@ -3718,27 +4254,40 @@ var file_controller_v1_reader_proto_goTypes = []any{
 	(*DumpImageResponse)(nil),         // 44: quorate.controller.v1.DumpImageResponse
 	(*NodeStatusRequest)(nil),         // 45: quorate.controller.v1.NodeStatusRequest
 	(*NodeStatusResponse)(nil),        // 46: quorate.controller.v1.NodeStatusResponse
-	(*QuorumChange)(nil),              // 47: quorate.controller.v1.QuorumChange
-	(*QuorumMember)(nil),              // 48: quorate.controller.v1.QuorumMember
-	(*WaitMetadataRequest)(nil),       // 49: quorate.controller.v1.WaitMetadataRequest
-	(*WaitMetadataResponse)(nil),      // 50: quorate.controller.v1.WaitMetadataResponse
-	(*v1.Partition)(nil),              // 51: quorate.metadata.v1.Partition
-	(*EntryFrame)(nil),                // 52: quorate.controller.v1.EntryFrame
-	(v1.ChangeReason)(0),              // 53: quorate.metadata.v1.ChangeReason
-	(*v1.Cause)(nil),                  // 54: quorate.metadata.v1.Cause
-	(*v1.BrokerIds)(nil),              // 55: quorate.metadata.v1.BrokerIds
-	(*v1.RegisterBroker)(nil),         // 56: quorate.metadata.v1.RegisterBroker
-	(v1.ResourceType)(0),              // 57: quorate.metadata.v1.ResourceType
-	(*Error)(nil),                     // 58: quorate.controller.v1.Error
-	(*ActiveController)(nil),          // 59: quorate.controller.v1.ActiveController
-	(*v1.RemovedController)(nil),      // 60: quorate.metadata.v1.RemovedController
+	(*ListenerStatus)(nil),            // 47: quorate.controller.v1.ListenerStatus
+	(*QuorumChange)(nil),              // 48: quorate.controller.v1.QuorumChange
+	(*QuorumMember)(nil),              // 49: quorate.controller.v1.QuorumMember
+	(*WaitMetadataRequest)(nil),       // 50: quorate.controller.v1.WaitMetadataRequest
+	(*WaitMetadataResponse)(nil),      // 51: quorate.controller.v1.WaitMetadataResponse
+	(*DescribeAclsRequest)(nil),       // 52: quorate.controller.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),      // 53: quorate.controller.v1.DescribeAclsResponse
+	(*ListUsersRequest)(nil),          // 54: quorate.controller.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),         // 55: quorate.controller.v1.ListUsersResponse
+	(*CredentialDescription)(nil),     // 56: quorate.controller.v1.CredentialDescription
+	(*CheckAccessRequest)(nil),        // 57: quorate.controller.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),       // 58: quorate.controller.v1.CheckAccessResponse
+	(*v1.Partition)(nil),              // 59: quorate.metadata.v1.Partition
+	(*EntryFrame)(nil),                // 60: quorate.controller.v1.EntryFrame
+	(v1.ChangeReason)(0),              // 61: quorate.metadata.v1.ChangeReason
+	(*v1.Cause)(nil),                  // 62: quorate.metadata.v1.Cause
+	(*v1.BrokerIds)(nil),              // 63: quorate.metadata.v1.BrokerIds
+	(*v1.RegisterBroker)(nil),         // 64: quorate.metadata.v1.RegisterBroker
+	(v1.ResourceType)(0),              // 65: quorate.metadata.v1.ResourceType
+	(*Error)(nil),                     // 66: quorate.controller.v1.Error
+	(*ActiveController)(nil),          // 67: quorate.controller.v1.ActiveController
+	(*v1.RemovedController)(nil),      // 68: quorate.metadata.v1.RemovedController
+	(*AclFilter)(nil),                 // 69: quorate.controller.v1.AclFilter
+	(*v1.Acl)(nil),                    // 70: quorate.metadata.v1.Acl
+	(v1.ScramMechanism)(0),            // 71: quorate.metadata.v1.ScramMechanism
+	(v1.AclOperation)(0),              // 72: quorate.metadata.v1.AclOperation
+	(v1.AclResourceType)(0),           // 73: quorate.metadata.v1.AclResourceType
 }
 var file_controller_v1_reader_proto_depIdxs = []int32{
 	4,  // 0: quorate.controller.v1.DescribeTopicsRequest.options:type_name -> quorate.controller.v1.ReadOptions
 	7,  // 1: quorate.controller.v1.DescribeTopicsResponse.topics:type_name -> quorate.controller.v1.TopicDescription
 	8,  // 2: quorate.controller.v1.TopicDescription.configs:type_name -> quorate.controller.v1.ConfigValue
 	9,  // 3: quorate.controller.v1.TopicDescription.partitions:type_name -> quorate.controller.v1.PartitionDescription
-	51, // 4: quorate.controller.v1.PartitionDescription.state:type_name -> quorate.metadata.v1.Partition
+	59, // 4: quorate.controller.v1.PartitionDescription.state:type_name -> quorate.metadata.v1.Partition
 	0,  // 5: quorate.controller.v1.PartitionDescription.partition_state:type_name -> quorate.controller.v1.PartitionState
 	10, // 6: quorate.controller.v1.PartitionDescription.replica_states:type_name -> quorate.controller.v1.ReplicaStatus
 	1,  // 7: quorate.controller.v1.ReplicaStatus.state:type_name -> quorate.controller.v1.ReplicaState
@@ -3751,7 +4300,7 @@ var file_controller_v1_reader_proto_depIdxs = []int32{
 	4,  // 14: quorate.controller.v1.CheckStopRequest.options:type_name -> quorate.controller.v1.ReadOptions
 	20, // 15: quorate.controller.v1.CheckStopResponse.harms:type_name -> quorate.controller.v1.StopHarm
 	4,  // 16: quorate.controller.v1.ReadLogRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	52, // 17: quorate.controller.v1.ReadLogResponse.entry:type_name -> quorate.controller.v1.EntryFrame
+	60, // 17: quorate.controller.v1.ReadLogResponse.entry:type_name -> quorate.controller.v1.EntryFrame
 	23, // 18: quorate.controller.v1.ReadLogResponse.gap:type_name -> quorate.controller.v1.HistoryGap
 	4,  // 19: quorate.controller.v1.ReadHistoryRequest.options:type_name -> quorate.controller.v1.ReadOptions
 	26, // 20: quorate.controller.v1.ReadHistoryResponse.head:type_name -> quorate.controller.v1.HistoryHead
@@ -3760,60 +4309,77 @@ var file_controller_v1_reader_proto_depIdxs = []int32{
 	27, // 23: quorate.controller.v1.HistoryHead.former:type_name -> quorate.controller.v1.FormerTopic
 	2,  // 24: quorate.controller.v1.PartitionEvent.kind:type_name -> quorate.controller.v1.PartitionEventKind
 	30, // 25: quorate.controller.v1.PartitionEvent.changes:type_name -> quorate.controller.v1.FieldChange
-	53, // 26: quorate.controller.v1.PartitionEvent.reason:type_name -> quorate.metadata.v1.ChangeReason
-	54, // 27: quorate.controller.v1.PartitionEvent.cause:type_name -> quorate.metadata.v1.Cause
+	61, // 26: quorate.controller.v1.PartitionEvent.reason:type_name -> quorate.metadata.v1.ChangeReason
+	62, // 27: quorate.controller.v1.PartitionEvent.cause:type_name -> quorate.metadata.v1.Cause
 	29, // 28: quorate.controller.v1.PartitionEvent.replica_states:type_name -> quorate.controller.v1.ReplicaTransition
 	31, // 29: quorate.controller.v1.FieldChange.old:type_name -> quorate.controller.v1.HistoryValue
 	31, // 30: quorate.controller.v1.FieldChange.new:type_name -> quorate.controller.v1.HistoryValue
-	55, // 31: quorate.controller.v1.HistoryValue.ids:type_name -> quorate.metadata.v1.BrokerIds
+	63, // 31: quorate.controller.v1.HistoryValue.ids:type_name -> quorate.metadata.v1.BrokerIds
 	4,  // 32: quorate.controller.v1.ListBrokersRequest.options:type_name -> quorate.controller.v1.ReadOptions
 	34, // 33: quorate.controller.v1.ListBrokersResponse.brokers:type_name -> quorate.controller.v1.BrokerDescription
-	56, // 34: quorate.controller.v1.BrokerDescription.registration:type_name -> quorate.metadata.v1.RegisterBroker
+	64, // 34: quorate.controller.v1.BrokerDescription.registration:type_name -> quorate.metadata.v1.RegisterBroker
 	4,  // 35: quorate.controller.v1.ListReassignmentsRequest.options:type_name -> quorate.controller.v1.ReadOptions
 	37, // 36: quorate.controller.v1.ListReassignmentsResponse.reassignments:type_name -> quorate.controller.v1.Reassignment
-	51, // 37: quorate.controller.v1.Reassignment.state:type_name -> quorate.metadata.v1.Partition
+	59, // 37: quorate.controller.v1.Reassignment.state:type_name -> quorate.metadata.v1.Partition
 	4,  // 38: quorate.controller.v1.DescribeConfigsRequest.options:type_name -> quorate.controller.v1.ReadOptions
 	39, // 39: quorate.controller.v1.DescribeConfigsRequest.resources:type_name -> quorate.controller.v1.ConfigResource
-	57, // 40: quorate.controller.v1.ConfigResource.type:type_name -> quorate.metadata.v1.ResourceType
+	65, // 40: quorate.controller.v1.ConfigResource.type:type_name -> quorate.metadata.v1.ResourceType
 	41, // 41: quorate.controller.v1.DescribeConfigsResponse.resources:type_name -> quorate.controller.v1.ConfigResourceDescription
-	57, // 42: quorate.controller.v1.ConfigResourceDescription.type:type_name -> quorate.metadata.v1.ResourceType
-	58, // 43: quorate.controller.v1.ConfigResourceDescription.error:type_name -> quorate.controller.v1.Error
+	65, // 42: quorate.controller.v1.ConfigResourceDescription.type:type_name -> quorate.metadata.v1.ResourceType
+	66, // 43: quorate.controller.v1.ConfigResourceDescription.error:type_name -> quorate.controller.v1.Error
 	42, // 44: quorate.controller.v1.ConfigResourceDescription.configs:type_name -> quorate.controller.v1.EffectiveConfig
 	3,  // 45: quorate.controller.v1.EffectiveConfig.source:type_name -> quorate.controller.v1.ConfigSource
 	4,  // 46: quorate.controller.v1.DumpImageRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	59, // 47: quorate.controller.v1.NodeStatusResponse.active_controller:type_name -> quorate.controller.v1.ActiveController
-	48, // 48: quorate.controller.v1.NodeStatusResponse.members:type_name -> quorate.controller.v1.QuorumMember
-	60, // 49: quorate.controller.v1.NodeStatusResponse.removed:type_name -> quorate.metadata.v1.RemovedController
-	47, // 50: quorate.controller.v1.NodeStatusResponse.changes:type_name -> quorate.controller.v1.QuorumChange
-	5,  // 51: quorate.controller.v1.ReaderApi.DescribeTopics:input_type -> quorate.controller.v1.DescribeTopicsRequest
-	32, // 52: quorate.controller.v1.ReaderApi.ListBrokers:input_type -> quorate.controller.v1.ListBrokersRequest
-	35, // 53: quorate.controller.v1.ReaderApi.ListReassignments:input_type -> quorate.controller.v1.ListReassignmentsRequest
-	38, // 54: quorate.controller.v1.ReaderApi.DescribeConfigs:input_type -> quorate.controller.v1.DescribeConfigsRequest
-	11, // 55: quorate.controller.v1.ReaderApi.DescribeFeatures:input_type -> quorate.controller.v1.DescribeFeaturesRequest
-	15, // 56: quorate.controller.v1.ReaderApi.ListDeletions:input_type -> quorate.controller.v1.ListDeletionsRequest
-	18, // 57: quorate.controller.v1.ReaderApi.CheckStop:input_type -> quorate.controller.v1.CheckStopRequest
-	21, // 58: quorate.controller.v1.ReaderApi.ReadLog:input_type -> quorate.controller.v1.ReadLogRequest
-	24, // 59: quorate.controller.v1.ReaderApi.ReadHistory:input_type -> quorate.controller.v1.ReadHistoryRequest
-	43, // 60: quorate.controller.v1.ReaderApi.DumpImage:input_type -> quorate.controller.v1.DumpImageRequest
-	45, // 61: quorate.controller.v1.ReaderApi.NodeStatus:input_type -> quorate.controller.v1.NodeStatusRequest
-	49, // 62: quorate.controller.v1.ReaderApi.WaitMetadata:input_type -> quorate.controller.v1.WaitMetadataRequest
-	6,  // 63: quorate.controller.v1.ReaderApi.DescribeTopics:output_type -> quorate.controller.v1.DescribeTopicsResponse
-	33, // 64: quorate.controller.v1.ReaderApi.ListBrokers:output_type -> quorate.controller.v1.ListBrokersResponse
-	36, // 65: quorate.controller.v1.ReaderApi.ListReassignments:output_type -> quorate.controller.v1.ListReassignmentsResponse
-	40, // 66: quorate.controller.v1.ReaderApi.DescribeConfigs:output_type -> quorate.controller.v1.DescribeConfigsResponse
-	12, // 67: quorate.controller.v1.ReaderApi.DescribeFeatures:output_type -> quorate.controller.v1.DescribeFeaturesResponse
-	16, // 68: quorate.controller.v1.ReaderApi.ListDeletions:output_type -> quorate.controller.v1.ListDeletionsResponse
-	19, // 69: quorate.controller.v1.ReaderApi.CheckStop:output_type -> quorate.controller.v1.CheckStopResponse
-	22, // 70: quorate.controller.v1.ReaderApi.ReadLog:output_type -> quorate.controller.v1.ReadLogResponse
-	25, // 71: quorate.controller.v1.ReaderApi.ReadHistory:output_type -> quorate.controller.v1.ReadHistoryResponse
-	44, // 72: quorate.controller.v1.ReaderApi.DumpImage:output_type -> quorate.controller.v1.DumpImageResponse
-	46, // 73: quorate.controller.v1.ReaderApi.NodeStatus:output_type -> quorate.controller.v1.NodeStatusResponse
-	50, // 74: quorate.controller.v1.ReaderApi.WaitMetadata:output_type -> quorate.controller.v1.WaitMetadataResponse
-	63, // [63:75] is the sub-list for method output_type
-	51, // [51:63] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	67, // 47: quorate.controller.v1.NodeStatusResponse.active_controller:type_name -> quorate.controller.v1.ActiveController
+	49, // 48: quorate.controller.v1.NodeStatusResponse.members:type_name -> quorate.controller.v1.QuorumMember
+	68, // 49: quorate.controller.v1.NodeStatusResponse.removed:type_name -> quorate.metadata.v1.RemovedController
+	48, // 50: quorate.controller.v1.NodeStatusResponse.changes:type_name -> quorate.controller.v1.QuorumChange
+	47, // 51: quorate.controller.v1.NodeStatusResponse.listeners:type_name -> quorate.controller.v1.ListenerStatus
+	4,  // 52: quorate.controller.v1.DescribeAclsRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	69, // 53: quorate.controller.v1.DescribeAclsRequest.filter:type_name -> quorate.controller.v1.AclFilter
+	70, // 54: quorate.controller.v1.DescribeAclsResponse.acls:type_name -> quorate.metadata.v1.Acl
+	4,  // 55: quorate.controller.v1.ListUsersRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	56, // 56: quorate.controller.v1.ListUsersResponse.credentials:type_name -> quorate.controller.v1.CredentialDescription
+	71, // 57: quorate.controller.v1.CredentialDescription.mechanism:type_name -> quorate.metadata.v1.ScramMechanism
+	4,  // 58: quorate.controller.v1.CheckAccessRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	72, // 59: quorate.controller.v1.CheckAccessRequest.operation:type_name -> quorate.metadata.v1.AclOperation
+	73, // 60: quorate.controller.v1.CheckAccessRequest.resource_type:type_name -> quorate.metadata.v1.AclResourceType
+	70, // 61: quorate.controller.v1.CheckAccessResponse.acl:type_name -> quorate.metadata.v1.Acl
+	5,  // 62: quorate.controller.v1.ReaderApi.DescribeTopics:input_type -> quorate.controller.v1.DescribeTopicsRequest
+	32, // 63: quorate.controller.v1.ReaderApi.ListBrokers:input_type -> quorate.controller.v1.ListBrokersRequest
+	35, // 64: quorate.controller.v1.ReaderApi.ListReassignments:input_type -> quorate.controller.v1.ListReassignmentsRequest
+	38, // 65: quorate.controller.v1.ReaderApi.DescribeConfigs:input_type -> quorate.controller.v1.DescribeConfigsRequest
+	11, // 66: quorate.controller.v1.ReaderApi.DescribeFeatures:input_type -> quorate.controller.v1.DescribeFeaturesRequest
+	15, // 67: quorate.controller.v1.ReaderApi.ListDeletions:input_type -> quorate.controller.v1.ListDeletionsRequest
+	18, // 68: quorate.controller.v1.ReaderApi.CheckStop:input_type -> quorate.controller.v1.CheckStopRequest
+	21, // 69: quorate.controller.v1.ReaderApi.ReadLog:input_type -> quorate.controller.v1.ReadLogRequest
+	24, // 70: quorate.controller.v1.ReaderApi.ReadHistory:input_type -> quorate.controller.v1.ReadHistoryRequest
+	43, // 71: quorate.controller.v1.ReaderApi.DumpImage:input_type -> quorate.controller.v1.DumpImageRequest
+	45, // 72: quorate.controller.v1.ReaderApi.NodeStatus:input_type -> quorate.controller.v1.NodeStatusRequest
+	50, // 73: quorate.controller.v1.ReaderApi.WaitMetadata:input_type -> quorate.controller.v1.WaitMetadataRequest
+	52, // 74: quorate.controller.v1.ReaderApi.DescribeAcls:input_type -> quorate.controller.v1.DescribeAclsRequest
+	54, // 75: quorate.controller.v1.ReaderApi.ListUsers:input_type -> quorate.controller.v1.ListUsersRequest
+	57, // 76: quorate.controller.v1.ReaderApi.CheckAccess:input_type -> quorate.controller.v1.CheckAccessRequest
+	6,  // 77: quorate.controller.v1.ReaderApi.DescribeTopics:output_type -> quorate.controller.v1.DescribeTopicsResponse
+	33, // 78: quorate.controller.v1.ReaderApi.ListBrokers:output_type -> quorate.controller.v1.ListBrokersResponse
+	36, // 79: quorate.controller.v1.ReaderApi.ListReassignments:output_type -> quorate.controller.v1.ListReassignmentsResponse
+	40, // 80: quorate.controller.v1.ReaderApi.DescribeConfigs:output_type -> quorate.controller.v1.DescribeConfigsResponse
+	12, // 81: quorate.controller.v1.ReaderApi.DescribeFeatures:output_type -> quorate.controller.v1.DescribeFeaturesResponse
+	16, // 82: quorate.controller.v1.ReaderApi.ListDeletions:output_type -> quorate.controller.v1.ListDeletionsResponse
+	19, // 83: quorate.controller.v1.ReaderApi.CheckStop:output_type -> quorate.controller.v1.CheckStopResponse
+	22, // 84: quorate.controller.v1.ReaderApi.ReadLog:output_type -> quorate.controller.v1.ReadLogResponse
+	25, // 85: quorate.controller.v1.ReaderApi.ReadHistory:output_type -> quorate.controller.v1.ReadHistoryResponse
+	44, // 86: quorate.controller.v1.ReaderApi.DumpImage:output_type -> quorate.controller.v1.DumpImageResponse
+	46, // 87: quorate.controller.v1.ReaderApi.NodeStatus:output_type -> quorate.controller.v1.NodeStatusResponse
+	51, // 88: quorate.controller.v1.ReaderApi.WaitMetadata:output_type -> quorate.controller.v1.WaitMetadataResponse
+	53, // 89: quorate.controller.v1.ReaderApi.DescribeAcls:output_type -> quorate.controller.v1.DescribeAclsResponse
+	55, // 90: quorate.controller.v1.ReaderApi.ListUsers:output_type -> quorate.controller.v1.ListUsersResponse
+	58, // 91: quorate.controller.v1.ReaderApi.CheckAccess:output_type -> quorate.controller.v1.CheckAccessResponse
+	77, // [77:92] is the sub-list for method output_type
+	62, // [62:77] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_controller_v1_reader_proto_init() }
@@ -3822,6 +4388,7 @@ func file_controller_v1_reader_proto_init() {
 		return
 	}
 	file_controller_v1_error_code_proto_init()
+	file_controller_v1_security_proto_init()
 	file_controller_v1_stream_proto_init()
 	file_controller_v1_reader_proto_msgTypes[0].OneofWrappers = []any{}
 	file_controller_v1_reader_proto_msgTypes[17].OneofWrappers = []any{}
@@ -3843,7 +4410,7 @@ func file_controller_v1_reader_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_controller_v1_reader_proto_rawDesc), len(file_controller_v1_reader_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   47,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

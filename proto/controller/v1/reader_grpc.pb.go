@@ -33,6 +33,9 @@ const (
 	ReaderApi_DumpImage_FullMethodName         = "/quorate.controller.v1.ReaderApi/DumpImage"
 	ReaderApi_NodeStatus_FullMethodName        = "/quorate.controller.v1.ReaderApi/NodeStatus"
 	ReaderApi_WaitMetadata_FullMethodName      = "/quorate.controller.v1.ReaderApi/WaitMetadata"
+	ReaderApi_DescribeAcls_FullMethodName      = "/quorate.controller.v1.ReaderApi/DescribeAcls"
+	ReaderApi_ListUsers_FullMethodName         = "/quorate.controller.v1.ReaderApi/ListUsers"
+	ReaderApi_CheckAccess_FullMethodName       = "/quorate.controller.v1.ReaderApi/CheckAccess"
 )
 
 // ReaderApiClient is the client API for ReaderApi service.
@@ -61,6 +64,11 @@ type ReaderApiClient interface {
 	// Waits until this node's image contains the offset. A broker also waits until it has applied the image to its
 	// replicas.
 	WaitMetadata(ctx context.Context, in *WaitMetadataRequest, opts ...grpc.CallOption) (*WaitMetadataResponse, error)
+	DescribeAcls(ctx context.Context, in *DescribeAclsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DescribeAclsResponse], error)
+	// Returns the mechanism and the iteration count of each SCRAM credential.
+	ListUsers(ctx context.Context, in *ListUsersRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListUsersResponse], error)
+	// Returns whether this node would allow an action of a principal, and the rule that decides.
+	CheckAccess(ctx context.Context, in *CheckAccessRequest, opts ...grpc.CallOption) (*CheckAccessResponse, error)
 }
 
 type readerApiClient struct {
@@ -227,6 +235,54 @@ func (c *readerApiClient) WaitMetadata(ctx context.Context, in *WaitMetadataRequ
 	return out, nil
 }
 
+func (c *readerApiClient) DescribeAcls(ctx context.Context, in *DescribeAclsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DescribeAclsResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &ReaderApi_ServiceDesc.Streams[4], ReaderApi_DescribeAcls_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[DescribeAclsRequest, DescribeAclsResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ReaderApi_DescribeAclsClient = grpc.ServerStreamingClient[DescribeAclsResponse]
+
+func (c *readerApiClient) ListUsers(ctx context.Context, in *ListUsersRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListUsersResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &ReaderApi_ServiceDesc.Streams[5], ReaderApi_ListUsers_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ListUsersRequest, ListUsersResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ReaderApi_ListUsersClient = grpc.ServerStreamingClient[ListUsersResponse]
+
+func (c *readerApiClient) CheckAccess(ctx context.Context, in *CheckAccessRequest, opts ...grpc.CallOption) (*CheckAccessResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckAccessResponse)
+	err := c.cc.Invoke(ctx, ReaderApi_CheckAccess_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ReaderApiServer is the server API for ReaderApi service.
 // All implementations must embed UnimplementedReaderApiServer
 // for forward compatibility.
@@ -253,6 +309,11 @@ type ReaderApiServer interface {
 	// Waits until this node's image contains the offset. A broker also waits until it has applied the image to its
 	// replicas.
 	WaitMetadata(context.Context, *WaitMetadataRequest) (*WaitMetadataResponse, error)
+	DescribeAcls(*DescribeAclsRequest, grpc.ServerStreamingServer[DescribeAclsResponse]) error
+	// Returns the mechanism and the iteration count of each SCRAM credential.
+	ListUsers(*ListUsersRequest, grpc.ServerStreamingServer[ListUsersResponse]) error
+	// Returns whether this node would allow an action of a principal, and the rule that decides.
+	CheckAccess(context.Context, *CheckAccessRequest) (*CheckAccessResponse, error)
 	mustEmbedUnimplementedReaderApiServer()
 }
 
@@ -298,6 +359,15 @@ func (UnimplementedReaderApiServer) NodeStatus(context.Context, *NodeStatusReque
 }
 func (UnimplementedReaderApiServer) WaitMetadata(context.Context, *WaitMetadataRequest) (*WaitMetadataResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method WaitMetadata not implemented")
+}
+func (UnimplementedReaderApiServer) DescribeAcls(*DescribeAclsRequest, grpc.ServerStreamingServer[DescribeAclsResponse]) error {
+	return status.Error(codes.Unimplemented, "method DescribeAcls not implemented")
+}
+func (UnimplementedReaderApiServer) ListUsers(*ListUsersRequest, grpc.ServerStreamingServer[ListUsersResponse]) error {
+	return status.Error(codes.Unimplemented, "method ListUsers not implemented")
+}
+func (UnimplementedReaderApiServer) CheckAccess(context.Context, *CheckAccessRequest) (*CheckAccessResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckAccess not implemented")
 }
 func (UnimplementedReaderApiServer) mustEmbedUnimplementedReaderApiServer() {}
 func (UnimplementedReaderApiServer) testEmbeddedByValue()                   {}
@@ -508,6 +578,46 @@ func _ReaderApi_WaitMetadata_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _ReaderApi_DescribeAcls_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(DescribeAclsRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(ReaderApiServer).DescribeAcls(m, &grpc.GenericServerStream[DescribeAclsRequest, DescribeAclsResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ReaderApi_DescribeAclsServer = grpc.ServerStreamingServer[DescribeAclsResponse]
+
+func _ReaderApi_ListUsers_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ListUsersRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(ReaderApiServer).ListUsers(m, &grpc.GenericServerStream[ListUsersRequest, ListUsersResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ReaderApi_ListUsersServer = grpc.ServerStreamingServer[ListUsersResponse]
+
+func _ReaderApi_CheckAccess_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckAccessRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ReaderApiServer).CheckAccess(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ReaderApi_CheckAccess_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ReaderApiServer).CheckAccess(ctx, req.(*CheckAccessRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // ReaderApi_ServiceDesc is the grpc.ServiceDesc for ReaderApi service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -547,6 +657,10 @@ var ReaderApi_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "WaitMetadata",
 			Handler:    _ReaderApi_WaitMetadata_Handler,
 		},
+		{
+			MethodName: "CheckAccess",
+			Handler:    _ReaderApi_CheckAccess_Handler,
+		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
@@ -567,6 +681,16 @@ var ReaderApi_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "DumpImage",
 			Handler:       _ReaderApi_DumpImage_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "DescribeAcls",
+			Handler:       _ReaderApi_DescribeAcls_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "ListUsers",
+			Handler:       _ReaderApi_ListUsers_Handler,
 			ServerStreams: true,
 		},
 	},

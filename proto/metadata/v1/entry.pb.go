@@ -353,7 +353,9 @@ type Cause struct {
 	Principal string `protobuf:"bytes,2,opt,name=principal,proto3" json:"principal,omitempty"`
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The broker that sent the request or that the event is about.
-	BrokerId      *int32 `protobuf:"varint,4,opt,name=broker_id,json=brokerId,proto3,oneof" json:"broker_id,omitempty"`
+	BrokerId *int32 `protobuf:"varint,4,opt,name=broker_id,json=brokerId,proto3,oneof" json:"broker_id,omitempty"`
+	// IP address from which the principal sent the request. Empty if it is not known.
+	Address       string `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -414,6 +416,13 @@ func (x *Cause) GetBrokerId() int32 {
 		return *x.BrokerId
 	}
 	return 0
+}
+
+func (x *Cause) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
 }
 
 // SnapshotHeader contains everything that the verdict about the next entry depends on.
@@ -612,13 +621,14 @@ const file_metadata_v1_entry_proto_rawDesc = "" +
 	"\bDecision\x120\n" +
 	"\x05cause\x18\x01 \x01(\v2\x1a.quorate.metadata.v1.CauseR\x05cause\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x125\n" +
-	"\arecords\x18\x03 \x03(\v2\x1b.quorate.metadata.v1.RecordR\arecords\"\x88\x01\n" +
+	"\arecords\x18\x03 \x03(\v2\x1b.quorate.metadata.v1.RecordR\arecords\"\xa2\x01\n" +
 	"\x05Cause\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12 \n" +
-	"\tbroker_id\x18\x04 \x01(\x05H\x00R\bbrokerId\x88\x01\x01B\f\n" +
+	"\tbroker_id\x18\x04 \x01(\x05H\x00R\bbrokerId\x88\x01\x01\x12\x18\n" +
+	"\aaddress\x18\x05 \x01(\tR\aaddressB\f\n" +
 	"\n" +
 	"_broker_id\"\xc7\x02\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +

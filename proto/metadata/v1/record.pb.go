@@ -320,6 +320,12 @@ type Record struct {
 	//	*Record_RemovedController
 	//	*Record_Lineage
 	//	*Record_LineageConfirmed
+	//	*Record_Acl
+	//	*Record_RemoveAcl
+	//	*Record_ScramCredential
+	//	*Record_RemoveScramCredential
+	//	*Record_ClusterSecret
+	//	*Record_ClientQuota
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -515,6 +521,60 @@ func (x *Record) GetLineageConfirmed() *LineageConfirmed {
 	return nil
 }
 
+func (x *Record) GetAcl() *Acl {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_Acl); ok {
+			return x.Acl
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetRemoveAcl() *RemoveAcl {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_RemoveAcl); ok {
+			return x.RemoveAcl
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetScramCredential() *ScramCredential {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_ScramCredential); ok {
+			return x.ScramCredential
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetRemoveScramCredential() *RemoveScramCredential {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_RemoveScramCredential); ok {
+			return x.RemoveScramCredential
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetClusterSecret() *ClusterSecret {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_ClusterSecret); ok {
+			return x.ClusterSecret
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetClientQuota() *ClientQuota {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_ClientQuota); ok {
+			return x.ClientQuota
+		}
+	}
+	return nil
+}
+
 type isRecord_Kind interface {
 	isRecord_Kind()
 }
@@ -587,6 +647,30 @@ type Record_LineageConfirmed struct {
 	LineageConfirmed *LineageConfirmed `protobuf:"bytes,21,opt,name=lineage_confirmed,json=lineageConfirmed,proto3,oneof"`
 }
 
+type Record_Acl struct {
+	Acl *Acl `protobuf:"bytes,22,opt,name=acl,proto3,oneof"`
+}
+
+type Record_RemoveAcl struct {
+	RemoveAcl *RemoveAcl `protobuf:"bytes,23,opt,name=remove_acl,json=removeAcl,proto3,oneof"`
+}
+
+type Record_ScramCredential struct {
+	ScramCredential *ScramCredential `protobuf:"bytes,24,opt,name=scram_credential,json=scramCredential,proto3,oneof"`
+}
+
+type Record_RemoveScramCredential struct {
+	RemoveScramCredential *RemoveScramCredential `protobuf:"bytes,25,opt,name=remove_scram_credential,json=removeScramCredential,proto3,oneof"`
+}
+
+type Record_ClusterSecret struct {
+	ClusterSecret *ClusterSecret `protobuf:"bytes,26,opt,name=cluster_secret,json=clusterSecret,proto3,oneof"`
+}
+
+type Record_ClientQuota struct {
+	ClientQuota *ClientQuota `protobuf:"bytes,27,opt,name=client_quota,json=clientQuota,proto3,oneof"`
+}
+
 func (*Record_RegisterBroker) isRecord_Kind() {}
 
 func (*Record_BrokerRegistrationChange) isRecord_Kind() {}
@@ -621,15 +705,30 @@ func (*Record_Lineage) isRecord_Kind() {}
 
 func (*Record_LineageConfirmed) isRecord_Kind() {}
 
+func (*Record_Acl) isRecord_Kind() {}
+
+func (*Record_RemoveAcl) isRecord_Kind() {}
+
+func (*Record_ScramCredential) isRecord_Kind() {}
+
+func (*Record_RemoveScramCredential) isRecord_Kind() {}
+
+func (*Record_ClusterSecret) isRecord_Kind() {}
+
+func (*Record_ClientQuota) isRecord_Kind() {}
+
 // Listener is an address of a node.
 type Listener struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// KAFKA, GRPC, RAFT or HTTP.
-	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Host          string `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
-	Port          uint32 `protobuf:"varint,3,opt,name=port,proto3" json:"port,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Host string `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	Port uint32 `protobuf:"varint,3,opt,name=port,proto3" json:"port,omitempty"`
+	// PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL for a broker's client listener. Empty for other listeners, and in
+	// registrations from before level 2 of metadata.version.
+	SecurityProtocol string `protobuf:"bytes,4,opt,name=security_protocol,json=securityProtocol,proto3" json:"security_protocol,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Listener) Reset() {
@@ -681,6 +780,13 @@ func (x *Listener) GetPort() uint32 {
 		return x.Port
 	}
 	return 0
+}
+
+func (x *Listener) GetSecurityProtocol() string {
+	if x != nil {
+		return x.SecurityProtocol
+	}
+	return ""
 }
 
 // FeatureRange is the range of feature levels that a node supports. Both ends are inclusive.
@@ -2265,8 +2371,7 @@ var File_metadata_v1_record_proto protoreflect.FileDescriptor
 
 const file_metadata_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"\x18metadata/v1/record.proto\x12\x13quorate.metadata.v1\"\xcc\n" +
-	"\n" +
+	"\x18metadata/v1/record.proto\x12\x13quorate.metadata.v1\x1a\x1ametadata/v1/security.proto\"\x88\x0e\n" +
 	"\x06Record\x12N\n" +
 	"\x0fregister_broker\x18\x01 \x01(\v2#.quorate.metadata.v1.RegisterBrokerH\x00R\x0eregisterBroker\x12m\n" +
 	"\x1abroker_registration_change\x18\x02 \x01(\v2-.quorate.metadata.v1.BrokerRegistrationChangeH\x00R\x18brokerRegistrationChange\x12T\n" +
@@ -2285,12 +2390,20 @@ const file_metadata_v1_record_proto_rawDesc = "" +
 	"\fproducer_ids\x18\x0e \x01(\v2 .quorate.metadata.v1.ProducerIdsH\x00R\vproducerIds\x12W\n" +
 	"\x12removed_controller\x18\x0f \x01(\v2&.quorate.metadata.v1.RemovedControllerH\x00R\x11removedController\x128\n" +
 	"\alineage\x18\x14 \x01(\v2\x1c.quorate.metadata.v1.LineageH\x00R\alineage\x12T\n" +
-	"\x11lineage_confirmed\x18\x15 \x01(\v2%.quorate.metadata.v1.LineageConfirmedH\x00R\x10lineageConfirmedB\x06\n" +
-	"\x04kind\"F\n" +
+	"\x11lineage_confirmed\x18\x15 \x01(\v2%.quorate.metadata.v1.LineageConfirmedH\x00R\x10lineageConfirmed\x12,\n" +
+	"\x03acl\x18\x16 \x01(\v2\x18.quorate.metadata.v1.AclH\x00R\x03acl\x12?\n" +
+	"\n" +
+	"remove_acl\x18\x17 \x01(\v2\x1e.quorate.metadata.v1.RemoveAclH\x00R\tremoveAcl\x12Q\n" +
+	"\x10scram_credential\x18\x18 \x01(\v2$.quorate.metadata.v1.ScramCredentialH\x00R\x0fscramCredential\x12d\n" +
+	"\x17remove_scram_credential\x18\x19 \x01(\v2*.quorate.metadata.v1.RemoveScramCredentialH\x00R\x15removeScramCredential\x12K\n" +
+	"\x0ecluster_secret\x18\x1a \x01(\v2\".quorate.metadata.v1.ClusterSecretH\x00R\rclusterSecret\x12E\n" +
+	"\fclient_quota\x18\x1b \x01(\v2 .quorate.metadata.v1.ClientQuotaH\x00R\vclientQuotaB\x06\n" +
+	"\x04kind\"s\n" +
 	"\bListener\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
-	"\x04port\x18\x03 \x01(\rR\x04port\"F\n" +
+	"\x04port\x18\x03 \x01(\rR\x04port\x12+\n" +
+	"\x11security_protocol\x18\x04 \x01(\tR\x10securityProtocol\"F\n" +
 	"\fFeatureRange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03min\x18\x02 \x01(\x05R\x03min\x12\x10\n" +
@@ -2506,6 +2619,12 @@ var file_metadata_v1_record_proto_goTypes = []any{
 	(*ProducerIds)(nil),              // 24: quorate.metadata.v1.ProducerIds
 	(*Lineage)(nil),                  // 25: quorate.metadata.v1.Lineage
 	(*LineageConfirmed)(nil),         // 26: quorate.metadata.v1.LineageConfirmed
+	(*Acl)(nil),                      // 27: quorate.metadata.v1.Acl
+	(*RemoveAcl)(nil),                // 28: quorate.metadata.v1.RemoveAcl
+	(*ScramCredential)(nil),          // 29: quorate.metadata.v1.ScramCredential
+	(*RemoveScramCredential)(nil),    // 30: quorate.metadata.v1.RemoveScramCredential
+	(*ClusterSecret)(nil),            // 31: quorate.metadata.v1.ClusterSecret
+	(*ClientQuota)(nil),              // 32: quorate.metadata.v1.ClientQuota
 }
 var file_metadata_v1_record_proto_depIdxs = []int32{
 	7,  // 0: quorate.metadata.v1.Record.register_broker:type_name -> quorate.metadata.v1.RegisterBroker
@@ -2525,30 +2644,36 @@ var file_metadata_v1_record_proto_depIdxs = []int32{
 	11, // 14: quorate.metadata.v1.Record.removed_controller:type_name -> quorate.metadata.v1.RemovedController
 	25, // 15: quorate.metadata.v1.Record.lineage:type_name -> quorate.metadata.v1.Lineage
 	26, // 16: quorate.metadata.v1.Record.lineage_confirmed:type_name -> quorate.metadata.v1.LineageConfirmed
-	5,  // 17: quorate.metadata.v1.RegisterBroker.listeners:type_name -> quorate.metadata.v1.Listener
-	6,  // 18: quorate.metadata.v1.RegisterBroker.features:type_name -> quorate.metadata.v1.FeatureRange
-	0,  // 19: quorate.metadata.v1.RegisterBroker.stop_kind:type_name -> quorate.metadata.v1.StopKind
-	1,  // 20: quorate.metadata.v1.BrokerRegistrationChange.reason:type_name -> quorate.metadata.v1.ChangeReason
-	5,  // 21: quorate.metadata.v1.RegisterController.listeners:type_name -> quorate.metadata.v1.Listener
-	6,  // 22: quorate.metadata.v1.RegisterController.features:type_name -> quorate.metadata.v1.FeatureRange
-	2,  // 23: quorate.metadata.v1.Partition.leader_recovery_state:type_name -> quorate.metadata.v1.LeaderRecoveryState
-	15, // 24: quorate.metadata.v1.PartitionChange.leader:type_name -> quorate.metadata.v1.LeaderChange
-	14, // 25: quorate.metadata.v1.PartitionChange.isr:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 26: quorate.metadata.v1.PartitionChange.elr:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 27: quorate.metadata.v1.PartitionChange.last_known_elr:type_name -> quorate.metadata.v1.BrokerIds
-	2,  // 28: quorate.metadata.v1.PartitionChange.leader_recovery_state:type_name -> quorate.metadata.v1.LeaderRecoveryState
-	14, // 29: quorate.metadata.v1.PartitionChange.replicas:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 30: quorate.metadata.v1.PartitionChange.adding_replicas:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 31: quorate.metadata.v1.PartitionChange.removing_replicas:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 32: quorate.metadata.v1.PartitionChange.original_replicas:type_name -> quorate.metadata.v1.BrokerIds
-	1,  // 33: quorate.metadata.v1.PartitionChange.reason:type_name -> quorate.metadata.v1.ChangeReason
-	18, // 34: quorate.metadata.v1.PendingDeletion.replicas:type_name -> quorate.metadata.v1.PendingReplica
-	3,  // 35: quorate.metadata.v1.Config.resource_type:type_name -> quorate.metadata.v1.ResourceType
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	27, // 17: quorate.metadata.v1.Record.acl:type_name -> quorate.metadata.v1.Acl
+	28, // 18: quorate.metadata.v1.Record.remove_acl:type_name -> quorate.metadata.v1.RemoveAcl
+	29, // 19: quorate.metadata.v1.Record.scram_credential:type_name -> quorate.metadata.v1.ScramCredential
+	30, // 20: quorate.metadata.v1.Record.remove_scram_credential:type_name -> quorate.metadata.v1.RemoveScramCredential
+	31, // 21: quorate.metadata.v1.Record.cluster_secret:type_name -> quorate.metadata.v1.ClusterSecret
+	32, // 22: quorate.metadata.v1.Record.client_quota:type_name -> quorate.metadata.v1.ClientQuota
+	5,  // 23: quorate.metadata.v1.RegisterBroker.listeners:type_name -> quorate.metadata.v1.Listener
+	6,  // 24: quorate.metadata.v1.RegisterBroker.features:type_name -> quorate.metadata.v1.FeatureRange
+	0,  // 25: quorate.metadata.v1.RegisterBroker.stop_kind:type_name -> quorate.metadata.v1.StopKind
+	1,  // 26: quorate.metadata.v1.BrokerRegistrationChange.reason:type_name -> quorate.metadata.v1.ChangeReason
+	5,  // 27: quorate.metadata.v1.RegisterController.listeners:type_name -> quorate.metadata.v1.Listener
+	6,  // 28: quorate.metadata.v1.RegisterController.features:type_name -> quorate.metadata.v1.FeatureRange
+	2,  // 29: quorate.metadata.v1.Partition.leader_recovery_state:type_name -> quorate.metadata.v1.LeaderRecoveryState
+	15, // 30: quorate.metadata.v1.PartitionChange.leader:type_name -> quorate.metadata.v1.LeaderChange
+	14, // 31: quorate.metadata.v1.PartitionChange.isr:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 32: quorate.metadata.v1.PartitionChange.elr:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 33: quorate.metadata.v1.PartitionChange.last_known_elr:type_name -> quorate.metadata.v1.BrokerIds
+	2,  // 34: quorate.metadata.v1.PartitionChange.leader_recovery_state:type_name -> quorate.metadata.v1.LeaderRecoveryState
+	14, // 35: quorate.metadata.v1.PartitionChange.replicas:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 36: quorate.metadata.v1.PartitionChange.adding_replicas:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 37: quorate.metadata.v1.PartitionChange.removing_replicas:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 38: quorate.metadata.v1.PartitionChange.original_replicas:type_name -> quorate.metadata.v1.BrokerIds
+	1,  // 39: quorate.metadata.v1.PartitionChange.reason:type_name -> quorate.metadata.v1.ChangeReason
+	18, // 40: quorate.metadata.v1.PendingDeletion.replicas:type_name -> quorate.metadata.v1.PendingReplica
+	3,  // 41: quorate.metadata.v1.Config.resource_type:type_name -> quorate.metadata.v1.ResourceType
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_metadata_v1_record_proto_init() }
@@ -2556,6 +2681,7 @@ func file_metadata_v1_record_proto_init() {
 	if File_metadata_v1_record_proto != nil {
 		return
 	}
+	file_metadata_v1_security_proto_init()
 	file_metadata_v1_record_proto_msgTypes[0].OneofWrappers = []any{
 		(*Record_RegisterBroker)(nil),
 		(*Record_BrokerRegistrationChange)(nil),
@@ -2574,6 +2700,12 @@ func file_metadata_v1_record_proto_init() {
 		(*Record_RemovedController)(nil),
 		(*Record_Lineage)(nil),
 		(*Record_LineageConfirmed)(nil),
+		(*Record_Acl)(nil),
+		(*Record_RemoveAcl)(nil),
+		(*Record_ScramCredential)(nil),
+		(*Record_RemoveScramCredential)(nil),
+		(*Record_ClusterSecret)(nil),
+		(*Record_ClientQuota)(nil),
 	}
 	file_metadata_v1_record_proto_msgTypes[3].OneofWrappers = []any{}
 	file_metadata_v1_record_proto_msgTypes[4].OneofWrappers = []any{}

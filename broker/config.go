@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/broker/log"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/settings"
 )
 
@@ -35,6 +36,10 @@ type Config struct {
 	// no GRPC listener, because another node in the process serves its gRPC services. See [Broker.RegisterServices].
 	GRPCAddress string
 	Attached    bool
+	// Authorizer decides the rights of users. Nil means that no ACLs are enforced.
+	Authorizer *security.Authorizer
+	// Audit records refused and administrative requests. It may be nil.
+	Audit *security.Audit
 	// GRPCConnectionsMax limits the open connections of the GRPC listener. Default [client.ConnectionsMax].
 	GRPCConnectionsMax int
 	// TLS configures the GRPC listener and all outgoing connections. Nil means plain text.

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/settings"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/quorum/controller"
@@ -49,6 +50,11 @@ type Config struct {
 	Bootstrap []string
 	// TLS is used for all listeners and outgoing connections. Nil means plain text.
 	TLS *tls.Config
+
+	// Authorizer decides the rights of users. Nil means that no ACLs are enforced.
+	Authorizer *security.Authorizer
+	// Audit records refused and administrative requests. It may be nil.
+	Audit *security.Audit
 
 	// ElectionTimeout is Raft's heartbeat, election and lease timeout. Default 300 ms.
 	ElectionTimeout time.Duration

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security"
 )
 
 // Config configures a Server. Start from [DefaultConfig].
@@ -14,6 +15,11 @@ type Config struct {
 	// Listeners are the advertised addresses of all listeners of the node. If a client sends another protocol to a
 	// Kafka listener, the server logs the address of the listener for that protocol.
 	Listeners []image.Listener
+
+	// Authorizer decides the rights of users. Nil means that no ACLs are enforced.
+	Authorizer *security.Authorizer
+	// Audit records refused and administrative requests. It may be nil.
+	Audit *security.Audit
 
 	// LogLevel is the level of the node's logger, which clients can change. Nil means that they cannot.
 	LogLevel *slog.LevelVar

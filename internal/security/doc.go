@@ -9,11 +9,10 @@
 // # Usage
 //
 //	audit := security.NewAudit(logger, clock.Now, false)
-//	authorizer := security.NewAuthorizer([]string{"User:admin"}, false, audit)
-//	read := acl.Action{Operation: acl.Read, Type: acl.Topic, Name: "orders"}
-//	if !authorizer.Authorize(im, caller, "Fetch", read) {
-//		// Refuse the request. The audit log already has the refusal.
-//	}
+//	authorizer := security.NewAuthorizer(acl.Policy{SuperUsers: []string{"User:admin"}}, audit)
+//	access := authorizer.Access(im, caller, "Fetch")
+//	if err := access.Admit(); err != nil { … } // refuse the whole request
+//	if err := access.Check(acl.Topic, "orders"); err != nil { … } // refuse this topic
 //
 // # Guarantees
 //
@@ -23,5 +22,5 @@
 //
 // # Goroutines
 //
-// The package starts none. All methods may be called from any goroutine.
+// A timer writes the repeated events of the audit log. All methods may be called from any goroutine.
 package security

@@ -11,8 +11,6 @@ var KafkaKeys = []struct {
 }{
 	{Refused, "connections are not encrypted or authenticated", `
 		ssl. sasl. security. delegation.token. password.encoder. principal.builder.class connections.max.reauth.ms`},
-	{Refused, "there is no authorization", `
-		authorizer. super.users allow.everyone.if.no.acl.found`},
 	{Refused, "policies and quotas would not be enforced", `
 		alter.config.policy. create.topic.policy. client.quota. max.connection.creation.rate max.connections.per.ip.overrides`},
 	{Refused, "references in values are not resolved", `config.providers`},

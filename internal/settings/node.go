@@ -33,6 +33,17 @@ var Node = inScope(File, []Setting{
 	{Name: "eligible.leader.replicas.version", Scope: NewCluster, Type: Int, Max: 1, Default: "1",
 		Doc: "Whether a new cluster tracks eligible leader replicas, KIP-966: 1 for yes, 0 for no."},
 
+	{Name: "super.users",
+		Doc: "Principals that may do everything, such as User:admin, separated by semicolons. If it is set, the node enforces ACLs for all other users. Use the same value on all nodes."},
+	{Name: "allow.everyone.if.no.acl.found", Type: Boolean, Default: "false",
+		Doc: "Whether every user may do everything with a resource that no ACL matches. This includes the cluster, and with it the ACLs."},
+	{Name: "authorizer.class.name", Values: []string{"org.apache.kafka.metadata.authorizer.StandardAuthorizer"},
+		Doc: "Kafka's key that turns on ACLs. It is optional here, and requires super.users."},
+	{Name: "audit.log",
+		Doc: "File to which the audit log is appended, one JSON object per line. Without it, a node with super.users writes these lines to its log."},
+	{Name: "audit.allowed", Type: Boolean, Default: "false",
+		Doc: "Whether the audit log also records allowed reads and writes."},
+
 	{Name: "num.partitions", Type: Int, Min: 1, Default: "1",
 		Doc: "Number of partitions of a new topic if the request does not set it."},
 	{Name: "default.replication.factor", Type: Int, Min: 1, Max: 32767, Default: "1",

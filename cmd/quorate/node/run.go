@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security"
 )
 
 // Time limits for stopping a node.
@@ -61,6 +62,9 @@ type RunOptions struct {
 	files descriptors
 	// faults is nil unless the supervisor injects faults. Run sets it.
 	faults *faultHooks
+	// authorizer and audit serve all listeners. Run sets them; both may be nil.
+	authorizer *security.Authorizer
+	audit      *security.Audit
 	// newServices creates a service for each role. Nil means RunOptions.services.
 	newServices func(Identity) ([]service, error)
 }
@@ -100,6 +104,11 @@ func Run(ctx context.Context, o RunOptions) (err error) {
 		"dataDir", o.Config.DataDir, "clusterId", id.ClusterID, "directoryId", id.DirectoryID.String(), "pid", os.Getpid())
 	o.files.log(o.Logger)
 	o.protectDataDir()
+	closeAudit, err := o.openAuthorization()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, closeAudit()) }()
 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -22,6 +22,7 @@ func (o RunOptions) services(id Identity) ([]service, error) {
 	if o.Config.Has(Broker) {
 		cfg := o.Config.broker(id, directory)
 		cfg.Kafka.LogLevel = o.LogLevel
+		cfg.Authorizer, cfg.Audit = o.authorizer, o.audit
 		cfg.Attached = o.Config.Has(Controller)
 		cfg.Kafka.ConnectionsMax = o.files.kafka
 		cfg.Kafka.ConnectionsPerAddressMax = min(o.files.kafka, int(o.Config.Values().Int("max.connections.per.ip")))
@@ -36,6 +37,7 @@ func (o RunOptions) services(id Identity) ([]service, error) {
 		cfg := o.Config.controller(id)
 		cfg.Env, cfg.Logger, cfg.Fatal = o.Env, o.Logger, o.fatal
 		cfg.GRPCConnectionsMax = o.files.grpc
+		cfg.Authorizer, cfg.Audit = o.authorizer, o.audit
 		cfg.RaftBegun, cfg.BeginRaft = id.RaftBegun, func() error { return beginRaft(o.Env.FS, o.Config.DataDir) }
 		if o.faults != nil {
 			cfg.StoreFault = o.faults.storeFault

@@ -29,7 +29,7 @@ func (c *Config) validate() error {
 		return fmt.Errorf("broker.session.timeout.ms is %d; it must be more than twice broker.heartbeat.interval.ms (%d), because otherwise one lost heartbeat would fence a broker",
 			session, interval)
 	}
-	return nil
+	return c.checkAuthorization()
 }
 
 func (c *Config) validateListeners() error {

@@ -62,24 +62,30 @@ func (a *autoCreation) done(names []string) {
 	}
 }
 
-// autoCreates reports whether this broker creates unknown topics for Metadata requests (auto.create.topics.enable).
-func (s *Server) autoCreates() bool {
-	return settings.From(s.backend.Settings).Bool("auto.create.topics.enable")
+// autoCreates reports whether both the client and auto.create.topics.enable allow a Metadata request to create topics.
+func (s *Server) autoCreates(r *request) bool {
+	return (r.version < autoCreateFlagMin || r.body.(*kmsg.MetadataRequest).AllowAutoTopicCreation) &&
+		settings.From(s.backend.Settings).Bool("auto.create.topics.enable")
+}
+
+// isCreatable reports whether a topic of a Metadata request does not exist and can be created.
+func isCreatable(im *image.Image, t kmsg.MetadataRequestTopic) bool {
+	if isByID(t) || !validTopicName(*t.Topic) || reservedTopics[*t.Topic] {
+		return false
+	}
+	_, exists := im.TopicByName(*t.Topic)
+	return !exists
 }
 
 // toCreate returns the names of the topics that must be created for a Metadata request. It returns none if the client
 // or this broker does not allow it.
 func (s *Server) toCreate(r *request, req *kmsg.MetadataRequest) []string {
-	if len(req.Topics) == 0 || r.version >= autoCreateFlagMin && !req.AllowAutoTopicCreation || !s.autoCreates() {
+	if len(req.Topics) == 0 || !s.autoCreates(r) {
 		return nil
 	}
-	im := s.backend.Metadata.Image()
 	var names []string
 	for _, t := range req.Topics {
-		if t.Topic == nil || t.TopicID != [16]byte{} || !validTopicName(*t.Topic) || reservedTopics[*t.Topic] {
-			continue
-		}
-		if _, ok := im.TopicByName(*t.Topic); !ok {
+		if isCreatable(r.guard.im, t) { // in this image, the guard has checked the right to create it
 			names = append(names, *t.Topic)
 		}
 	}

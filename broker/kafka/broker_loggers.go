@@ -45,7 +45,7 @@ func (s *Server) describeLogger(in *kmsg.DescribeConfigsRequestResource, req *km
 
 // alterLogger changes the level of this node's logger until the process ends. Deleting the level restores the one with
 // which the server was created.
-func (s *Server) alterLogger(in *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
+func (s *Server) alterLogger(r *request, in *kmsg.IncrementalAlterConfigsRequestResource, validateOnly bool) error {
 	if err := s.checkLogger(in.ResourceName); err != nil {
 		return err
 	}
@@ -68,6 +68,7 @@ func (s *Server) alterLogger(in *kmsg.IncrementalAlterConfigsRequestResource, va
 	}
 	if !validateOnly {
 		s.cfg.LogLevel.Set(level)
+		s.cfg.Audit.Change(r.caller, r.entry.name, "log level "+level.String(), "", nil)
 	}
 	return nil
 }

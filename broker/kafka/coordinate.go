@@ -36,8 +36,7 @@ func (s *Server) coordinate(r *request) {
 		r.reply(emptyResponse(r.body))
 		return
 	}
-	host := r.caller.Host()
-	c := machine.Call{Client: machine.Client{ID: r.clientID, Host: host}}
+	c := machine.Call{Client: machine.Client{ID: r.clientID, Host: r.caller.Host()}, MayDescribe: s.mayDescribe(r.caller)}
 	if r.entry.parks {
 		// While the request waits for other members, the coordinator's state contains what it needs of the body.
 		ownBytes(r.body)

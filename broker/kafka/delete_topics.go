@@ -46,22 +46,25 @@ func (d deleteRow) key() deleteKey {
 	return k
 }
 
-func deleteRows(r *request, req *kmsg.DeleteTopicsRequest) []deleteRow {
-	var rows []deleteRow
-	if r.version < deleteTopicIDMin {
-		for _, name := range req.TopicNames {
-			rows = append(rows, deleteRow{name: &name})
-		}
-		return rows
+// topicsToDelete returns the list of topics in a request. It first moves the names of older versions to this list.
+func topicsToDelete(req *kmsg.DeleteTopicsRequest) *[]kmsg.DeleteTopicsRequestTopic {
+	for _, name := range req.TopicNames {
+		req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &name})
 	}
-	for _, t := range req.Topics {
+	req.TopicNames = nil
+	return &req.Topics
+}
+
+func deleteRows(req *kmsg.DeleteTopicsRequest) []deleteRow {
+	var rows []deleteRow
+	for _, t := range *topicsToDelete(req) {
 		rows = append(rows, deleteRow{name: t.Topic, id: t.TopicID})
 	}
 	return rows
 }
 
 func (s *Server) deleteTopicsVia(ctx context.Context, r *request, req *kmsg.DeleteTopicsRequest) *kmsg.DeleteTopicsResponse {
-	rows := deleteRows(r, req)
+	rows := deleteRows(req)
 	errs := make([]error, len(rows))
 	place := map[deleteKey]int{}
 	ask := &controllerpb.DeleteTopicsRequest{RequestId: newRequestID(s.backend.Metadata.BrokerID())}

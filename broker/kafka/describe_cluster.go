@@ -5,12 +5,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Operations that every client may do, as bits of Kafka's AclOperation.
-const (
-	clusterOperations int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
-	topicOperations   int32 = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
-)
-
 // Endpoint types in a DescribeCluster request (KIP-919).
 const (
 	endpointBrokers     = 1
@@ -46,7 +40,7 @@ func (s *Server) describeCluster(r *request) {
 		resp.Brokers = append(resp.Brokers, b)
 	}
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = clusterOperations
+		resp.ClusterAuthorizedOperations = r.guard.clusterOperations()
 	}
 	r.reply(resp)
 }

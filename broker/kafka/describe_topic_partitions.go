@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security/acl"
 )
 
 // describedPartitionsMax is the maximum number of partitions in one response (max.request.partition.size.limit).
@@ -33,7 +34,7 @@ func (s *Server) buildTopicPartitions(r *request, req *kmsg.DescribeTopicPartiti
 		resp.Topics = append(resp.Topics, failedTopic(req.Cursor.Topic, kerr.InvalidRequest))
 		return resp
 	}
-	b := &topicPartitions{s: s, im: s.backend.Metadata.Image(), resp: resp, left: describedPartitionsMax, live: map[image.BrokerID]bool{}}
+	b := &topicPartitions{guard: &r.guard, im: s.backend.Metadata.Image(), resp: resp, left: describedPartitionsMax, live: map[image.BrokerID]bool{}}
 	if l := int(req.ResponsePartitionLimit); l > 0 {
 		b.left = min(b.left, l)
 	}
@@ -41,7 +42,7 @@ func (s *Server) buildTopicPartitions(r *request, req *kmsg.DescribeTopicPartiti
 		b.live[n.id] = true
 	}
 	if len(req.Topics) == 0 {
-		for t := range b.im.Topics() {
+		for t := range r.guard.visibleTopics(b.im) {
 			if !b.page(t.Name(), req.Cursor) {
 				break
 			}
@@ -69,11 +70,11 @@ func failedTopic(name string, ke *kerr.Error) kmsg.DescribeTopicPartitionsRespon
 
 // topicPartitions builds one page of a DescribeTopicPartitions response.
 type topicPartitions struct {
-	s    *Server
-	im   *image.Image
-	resp *kmsg.DescribeTopicPartitionsResponse
-	live map[image.BrokerID]bool
-	left int // number of partitions that still fit into the page
+	guard *guard
+	im    *image.Image
+	resp  *kmsg.DescribeTopicPartitionsResponse
+	live  map[image.BrokerID]bool
+	left  int // number of partitions that still fit into the page
 }
 
 // page adds a topic to the page, without its partitions before the cursor. It returns false if the page is full.
@@ -100,7 +101,7 @@ func (b *topicPartitions) page(name string, cursor *kmsg.DescribeTopicPartitions
 	if b.left > 0 && (int64(first) < end || first == 0) {
 		out := kmsg.NewDescribeTopicPartitionsResponseTopic()
 		out.Topic, out.TopicID, out.IsInternal = &name, t.ID(), image.IsInternalTopic(name)
-		out.AuthorizedOperations = topicOperations
+		out.AuthorizedOperations = b.guard.Operations(acl.Topic, name)
 		out.Partitions = make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, 0, max(end-int64(first), 0))
 		for i := first; int64(i) < end; i++ {
 			p, _ := t.Partition(i)

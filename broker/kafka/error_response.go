@@ -132,8 +132,12 @@ func setIdentity(item, asked reflect.Value) {
 			}
 			continue
 		}
-		if same := asked.FieldByName(name); same.IsValid() && same.Type() == field.Type() {
+		switch same := asked.FieldByName(name); {
+		case !same.IsValid() || name == "UnknownTags":
+		case same.Type() == field.Type():
 			field.Set(same)
+		case same.Addr().Type() == field.Type(): // only the response allows null
+			field.Set(same.Addr())
 		}
 	}
 }

@@ -22,7 +22,7 @@ const (
 // fetch reads records for a client. Errors, in the order in which they are checked:
 //   - FETCH_SESSION_ID_NOT_FOUND: the request uses a fetch session. Sessions are not supported, and clients then repeat
 //     the request without one.
-//   - CLUSTER_AUTHORIZATION_FAILED, for each partition: the request is from a replica, but brokers replicate over gRPC.
+//   - TOPIC_AUTHORIZATION_FAILED, for each partition: the request is from a replica, but brokers replicate over gRPC.
 //   - UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION: the partition does not exist.
 //   - UNSUPPORTED_COMPRESSION_TYPE: the topic has compression.type=zstd, but the version of the request is below 10
 //     (KIP-110).
@@ -45,6 +45,7 @@ func (s *Server) fetch(r *request) {
 	}
 	f := &fetchCall{s: s, r: r, req: req}
 	f.resolve()
+	f.addRefused()
 	wait := min(time.Duration(req.MaxWaitMillis)*time.Millisecond, s.cfg.WaitMax)
 	if wait <= 0 || len(f.keys) == 0 || f.failed || f.isReady() {
 		f.answer()
@@ -82,7 +83,7 @@ func (f *fetchCall) resolve() {
 		t := &f.req.Topics[i]
 		topic, err := findTopic(im, f.r.version >= fetchTopicIDMin, t.Topic, t.TopicID)
 		if isReplica {
-			err = kerr.ClusterAuthorizationFailed
+			err = kerr.TopicAuthorizationFailed
 		}
 		if err == nil && f.r.version < fetchZstdMin && f.s.topicSettings(im, topic.Name()).Text("compression.type") == "zstd" {
 			err = kerr.UnsupportedCompressionType
@@ -106,6 +107,36 @@ func (f *fetchCall) resolve() {
 				f.keys = append(f.keys, item.id)
 			}
 			f.items = append(f.items, item)
+		}
+	}
+}
+
+// addRefused adds the topics that the guard has removed from the request, with their errors.
+func (f *fetchCall) addRefused() {
+	refused, _ := f.r.guard.refused.(*kmsg.FetchResponse)
+	if refused == nil {
+		return
+	}
+	f.failed = true
+	for _, t := range refused.Topics {
+		partitions := make([]kmsg.FetchRequestTopicPartition, len(t.Partitions))
+		f.req.Topics = append(f.req.Topics, kmsg.FetchRequestTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: partitions})
+		for _, p := range t.Partitions {
+			f.items = append(f.items, fetchItem{partition: p.Partition, err: kerr.ErrorForCode(p.ErrorCode)})
+		}
+	}
+}
+
+// checkAgain repeats the authorization if the ACLs have changed while the request waited. Otherwise a client could
+// receive records that were written after it lost its right.
+func (f *fetchCall) checkAgain(im *image.Image) {
+	if im.ACLs() == f.r.guard.im.ACLs() {
+		return
+	}
+	g := newGuard(f.s, f.r, im)
+	for i := range f.items {
+		if item := &f.items[i]; item.err == nil {
+			item.err = g.topicOrID("", item.id.Topic)
 		}
 	}
 }
@@ -199,6 +230,7 @@ func (f *fetchCall) answer() {
 // reserved.
 func (f *fetchCall) append(out *output) (held int) {
 	h := &hints{s: f.s, im: f.s.backend.Metadata.Image(), listener: f.r.listener}
+	f.checkAgain(h.im)
 	resp := &fetchResponse{out: out, version: f.r.version}
 	resp.begin(f.r.correlationID, len(f.req.Topics))
 	left, item := f.bytesMax(), 0

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate/broker/coordinator"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security"
 )
 
 // Types of keys in FindCoordinator requests.
@@ -16,8 +17,12 @@ const (
 	keyTransaction = 1
 )
 
+// findKeysMin is the first version of FindCoordinator with several keys (KIP-699).
+const findKeysMin = 4
+
 // findCoordinator returns the broker that coordinates a group or a transactional id. This is the leader of the partition
-// of the internal topic to which the key belongs. If the topic does not exist yet, findCoordinator creates it. Errors:
+// of the internal topic to which the key belongs. If the topic does not exist yet, the broker creates it on its own
+// behalf, so the client needs no right on it. Errors:
 //   - INVALID_REQUEST: the type of the key is not supported.
 //   - TRANSACTIONAL_ID_AUTHORIZATION_FAILED: this broker does not support transactions. Clients do not repeat the
 //     request after this error.
@@ -36,12 +41,14 @@ func (s *Server) findCoordinator(r *request) {
 		r.reply(findResponse(req, func(string) (node, *kerr.Error) { return node{}, kerr.InvalidRequest }))
 		return
 	}
-	if _, ok := s.backend.Metadata.Image().TopicByName(topic); ok {
+	noKeys := req.Version >= findKeysMin && len(req.CoordinatorKeys) == 0 // such a request needs no rights, so it creates nothing
+	if _, ok := s.backend.Metadata.Image().TopicByName(topic); ok || noKeys {
 		r.reply(findResponse(req, s.coordinatorIn(topic, r.listener)))
 		return
 	}
 	s.forward(r, autoCreateWaitMillis, func(ctx context.Context) {
-		s.autoCreate(ctx, r.caller, []string{topic})
+		self := security.Caller{Node: security.Node{ID: int32(s.backend.Metadata.BrokerID()), Broker: true}}
+		s.autoCreate(ctx, self, []string{topic})
 		r.reply(findResponse(req, s.coordinatorIn(topic, r.listener)))
 	})
 }
@@ -72,7 +79,7 @@ func (s *Server) coordinatorIn(topic, listener string) func(key string) (node, *
 func findResponse(req *kmsg.FindCoordinatorRequest, find func(key string) (node, *kerr.Error)) *kmsg.FindCoordinatorResponse {
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	keys := req.CoordinatorKeys
-	if req.Version < 4 {
+	if req.Version < findKeysMin {
 		keys = []string{req.CoordinatorKey}
 	}
 	seen := make(map[string]bool, len(keys))

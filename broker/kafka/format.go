@@ -126,7 +126,8 @@ func (m *measurement) addStruct(f *format) {
 	}
 	for n := m.Uvarint(); n > 0 && !m.isDone(); n-- {
 		m.Uvarint()
-		m.memory += tagBytes + len(m.Span(int(m.Uvarint())))
+		// The value can contain lists and further tags, whose items are as short as one byte.
+		m.memory += tagBytes + itemBytesMin*len(m.Span(int(m.Uvarint())))
 	}
 }
 

@@ -23,7 +23,7 @@ func (s *Server) incrementalAlterConfigs(r *request) {
 	var forwarded []int // positions of the resources in ask
 	for i, res := range req.Resources {
 		if res.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
-			errs[i] = s.alterLogger(&res, req.ValidateOnly)
+			errs[i] = s.alterLogger(r, &res, req.ValidateOnly)
 			continue
 		}
 		forwarded = append(forwarded, i)

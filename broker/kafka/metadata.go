@@ -8,7 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security/acl"
 )
+
+const metadataTopicIDMin = 12 // KIP-516
 
 // metadata returns the live brokers and the requested topics from this broker's image. A null list in the request means
 // all topics, and in version 0 an empty list too.
@@ -55,17 +58,17 @@ func (s *Server) buildMetadata(r *request, req *kmsg.MetadataRequest, missing ma
 	resp.ClusterID = &clusterID
 	resp.ControllerID = s.controllerOf(nodes)
 	if req.IncludeClusterAuthorizedOperations {
-		resp.AuthorizedOperations = clusterOperations
+		resp.AuthorizedOperations = r.guard.clusterOperations()
 	}
 
-	b := &metadataBuilder{s: s, im: im, version: r.version, operations: req.IncludeTopicAuthorizedOperations,
+	b := &metadataBuilder{guard: &r.guard, im: im, version: r.version, operations: req.IncludeTopicAuthorizedOperations,
 		missing: missing, live: map[image.BrokerID]bool{}, slab: make([]int32, 0, 64)}
 	for _, n := range nodes {
 		b.live[n.id] = true
 	}
 	resp.Topics = []kmsg.MetadataResponseTopic{}
-	if req.Topics == nil || r.version == 0 && len(req.Topics) == 0 {
-		for t := range im.Topics() {
+	if req.Topics == nil || r.version == 0 && len(req.Topics) == 0 && r.guard.refused == nil {
+		for t := range r.guard.visibleTopics(im) {
 			resp.Topics = append(resp.Topics, b.topic(t))
 		}
 		return resp
@@ -81,7 +84,7 @@ func (s *Server) buildMetadata(r *request, req *kmsg.MetadataRequest, missing ma
 			continue
 		}
 		seen[key] = true
-		if byID && r.version < 12 {
+		if byID && r.version < metadataTopicIDMin {
 			resp.Topics = append(resp.Topics, b.failed(t.Topic, t.TopicID, kerr.InvalidRequest))
 			continue
 		}
@@ -102,7 +105,7 @@ type metadataKey struct {
 
 // metadataBuilder builds the topics of one Metadata response from one image.
 type metadataBuilder struct {
-	s          *Server
+	guard      *guard
 	im         *image.Image
 	version    int16
 	operations bool
@@ -114,7 +117,7 @@ type metadataBuilder struct {
 func (b *metadataBuilder) failed(name *string, id image.TopicID, ke *kerr.Error) kmsg.MetadataResponseTopic {
 	t := kmsg.NewMetadataResponseTopic()
 	t.Topic, t.TopicID, t.ErrorCode = name, id, ke.Code
-	if name == nil && b.version < 12 {
+	if name == nil && b.version < metadataTopicIDMin {
 		t.Topic = new(string)
 	}
 	t.Partitions = []kmsg.MetadataResponseTopicPartition{}
@@ -148,7 +151,7 @@ func (b *metadataBuilder) topic(t image.Topic) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
 	out.Topic, out.TopicID, out.IsInternal = &name, t.ID(), image.IsInternalTopic(name)
 	if b.operations {
-		out.AuthorizedOperations = topicOperations
+		out.AuthorizedOperations = b.guard.Operations(acl.Topic, name)
 	}
 	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, t.Len())
 	for i, p := range t.Partitions() {

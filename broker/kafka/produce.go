@@ -50,7 +50,7 @@ const (
 //   - 0: there is no response. After an error the connection is closed.
 func (s *Server) produce(r *request) {
 	req := r.body.(*kmsg.ProduceRequest)
-	p := &produceCall{s: s, r: r, acks: req.Acks, im: s.backend.Metadata.Image()}
+	p := &produceCall{s: s, r: r, acks: req.Acks, im: s.backend.Metadata.Image(), failed: r.guard.refused != nil}
 	p.hints = hints{s: s, im: p.im, listener: r.listener}
 	if req.TransactionID != nil && s.backend.Transactions != nil {
 		p.verify(req)

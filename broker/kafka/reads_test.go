@@ -79,7 +79,7 @@ func TestFetchRules(t *testing.T) {
 		{"partition limit", func(q *kmsg.FetchRequest) { q.Topics[0].Partitions[0].PartitionMaxBytes = int32(2*one + 10) }, 2, 0},
 		{"negative limits", func(q *kmsg.FetchRequest) { q.MaxBytes, q.Topics[0].Partitions[0].PartitionMaxBytes = -1, -1 }, 1, 0},
 		{"future epoch", func(q *kmsg.FetchRequest) { q.Topics[0].Partitions[0].CurrentLeaderEpoch = 7 }, 0, kerr.UnknownLeaderEpoch.Code},
-		{"as a replica", func(q *kmsg.FetchRequest) { q.ReplicaID = 2 }, 0, kerr.ClusterAuthorizationFailed.Code},
+		{"as a replica", func(q *kmsg.FetchRequest) { q.ReplicaID = 2 }, 0, kerr.TopicAuthorizationFailed.Code},
 		{"not hosted", func(q *kmsg.FetchRequest) { q.Topics[0].Topic = "there" }, 0, kerr.NotLeaderForPartition.Code},
 		{"unknown", func(q *kmsg.FetchRequest) { q.Topics[0].Topic = "nope" }, 0, kerr.UnknownTopicOrPartition.Code},
 	} {

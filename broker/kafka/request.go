@@ -22,6 +22,8 @@ type request struct {
 	metrics  *metrics
 	ctx      context.Context // ends with the connection
 	answered atomic.Bool
+	// guard holds the rights of the client. It is set before the handler runs.
+	guard guard
 	// memory is the reservation for the decoded body. It is released when the response was sent or the connection has
 	// ended.
 	memory *reservation
@@ -60,7 +62,7 @@ func (r *request) reply(resp kmsg.Response) {
 // replyBy answers the request with a response that is built later, when the earlier responses were sent. So a
 // connection has at most one large response in memory.
 func (r *request) replyBy(build func() kmsg.Response) {
-	r.complete(answer{append: func(out *output) { out.buf = appendResponse(out.buf, r.correlationID, build()) }})
+	r.complete(answer{append: func(out *output) { out.buf = appendResponse(out.buf, r.correlationID, r.guard.finish(build())) }})
 }
 
 // replyNothing completes the request without a response.

@@ -97,6 +97,7 @@ func newTable() table {
 	for i := range t.entries {
 		e := &t.entries[i]
 		e.name = kmsg.NameForKey(e.key)
+		e.handle = authorized(e.handle)
 		t.byKey[e.key] = e
 	}
 	return t

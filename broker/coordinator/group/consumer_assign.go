@@ -45,7 +45,8 @@ func (d *draft) refreshGroup(id string, changed bool) {
 	}
 }
 
-// resolveRegexes finds the topics for all regular expressions of a group. Internal topics match like others.
+// resolveRegexes finds the topics for all regular expressions of a group. Internal topics match like others. As in
+// Kafka, a topic matches only if the member whose request causes the search may describe it.
 func (d *draft) resolveRegexes(group string) {
 	used := map[string]bool{}
 	for m := range d.consumersOf(group) {
@@ -65,7 +66,7 @@ func (d *draft) resolveRegexes(group string) {
 		}
 		v := regexValue{offset: int64(d.metadata.Offset()), timeMs: d.now.UnixMilli()}
 		for t := range d.metadata.Topics() {
-			if compiled.MatchString(t.Name()) {
+			if compiled.MatchString(t.Name()) && (d.mayDescribe == nil || d.mayDescribe(d.metadata, t.Name())) {
 				v.topics = append(v.topics, t.Name())
 			}
 		}

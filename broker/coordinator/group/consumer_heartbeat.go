@@ -39,7 +39,7 @@ type draft struct {
 }
 
 func (d *decision) draft() *draft {
-	return &draft{decision: decision{State: d.State, now: d.now}, real: d.State}
+	return &draft{decision: decision{State: d.State, now: d.now, mayDescribe: d.mayDescribe}, real: d.State}
 }
 
 // apply writes records and applies them to the fork.

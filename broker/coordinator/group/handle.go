@@ -20,6 +20,8 @@ type decision struct {
 	bytes int
 	// bytesMax is the largest size of all records, or 0 if there is no limit.
 	bytesMax int
+	// mayDescribe is [machine.Call.MayDescribe].
+	mayDescribe func(im *image.Image, topic string) bool
 }
 
 func (d *decision) write(records ...machine.Record) {
@@ -38,7 +40,7 @@ func (s *State) Handle(now time.Time, c machine.Call) machine.Output {
 	if resp, ok := s.read(c, true); ok {
 		return machine.Output{Answers: []machine.Answer{{Call: c.ID, Response: resp}}}
 	}
-	d := &decision{State: s, now: now, bytesMax: c.BatchBytesMax}
+	d := &decision{State: s, now: now, bytesMax: c.BatchBytesMax, mayDescribe: c.MayDescribe}
 	if d.classicRequest(c) {
 		return d.out
 	}

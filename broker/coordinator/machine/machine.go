@@ -44,6 +44,8 @@ type Call struct {
 	ID      CallID
 	Client  Client
 	Request any
+	// MayDescribe reports whether the ACLs of an image let the client describe a topic. Nil allows all topics.
+	MayDescribe func(im *image.Image, topic string) bool
 	// HighWatermark is the high watermark of the partition when the machine is called. Records from this offset on are
 	// not replicated yet.
 	HighWatermark int64

@@ -105,7 +105,7 @@ func (b *Broker) registrationBy(im *image.Image, isWhole func(image.PartitionID)
 		LostReplicas: replicas.Lost(im, b.cfg.ID, isWhole),
 	}
 	for _, l := range b.cfg.Listeners {
-		r.Listeners = append(r.Listeners, &metadatapb.Listener{Name: l.Name, Host: l.Host, Port: uint32(l.Port)})
+		r.Listeners = append(r.Listeners, &metadatapb.Listener{Name: l.Name, Host: l.Host, Port: uint32(l.Port), SecurityProtocol: l.SecurityProtocol})
 	}
 	return r
 }

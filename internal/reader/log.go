@@ -8,6 +8,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/fsm/record"
+	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -27,7 +29,7 @@ type LogSource interface {
 var errNoLog = status.Error(codes.Unimplemented, "brokers keep no metadata log; ask a controller")
 
 // ReadLog streams the entries of the metadata log, starting with the requested offset. It ends with the newest entry at
-// the time of the request.
+// the time of the request. Only controllers receive the secret fields of records, to fill gaps in their history.
 func (s *Server) ReadLog(r *controllerpb.ReadLogRequest, stream grpc.ServerStreamingServer[controllerpb.ReadLogResponse]) error {
 	source, ok := s.source.(LogSource)
 	if !ok {
@@ -41,7 +43,15 @@ func (s *Server) ReadLog(r *controllerpb.ReadLogRequest, stream grpc.ServerStrea
 	if r.ToOffset != nil {
 		end = min(end, image.MetadataOffset(r.GetToOffset()))
 	}
-	return source.ReadLog(stream.Context(), r, end, stream.Send)
+	redact := !security.CallerOf(stream.Context()).Node.Controller
+	return source.ReadLog(stream.Context(), r, end, func(piece *controllerpb.ReadLogResponse) (err error) {
+		if frame := piece.GetEntry(); frame != nil && redact {
+			if frame.Entry, err = record.RedactEntry(frame.GetEntry()); err != nil {
+				return status.Errorf(codes.Internal, "entry at metadata offset %d: %v", frame.GetBaseOffset(), err)
+			}
+		}
+		return stream.Send(piece)
+	})
 }
 
 // ReadHistory streams the metadata changes of one partition, up to the time of the request.

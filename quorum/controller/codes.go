@@ -34,4 +34,8 @@ const (
 	codeInvalidVoterKey             = controllerpb.ErrorCode_ERROR_CODE_INVALID_VOTER_KEY
 	codeDuplicateVoter              = controllerpb.ErrorCode_ERROR_CODE_DUPLICATE_VOTER
 	codeVoterNotFound               = controllerpb.ErrorCode_ERROR_CODE_VOTER_NOT_FOUND
+	codeUnsupportedSaslMechanism    = controllerpb.ErrorCode_ERROR_CODE_UNSUPPORTED_SASL_MECHANISM
+	codeResourceNotFound            = controllerpb.ErrorCode_ERROR_CODE_RESOURCE_NOT_FOUND
+	codeDuplicateResource           = controllerpb.ErrorCode_ERROR_CODE_DUPLICATE_RESOURCE
+	codeUnacceptableCredential      = controllerpb.ErrorCode_ERROR_CODE_UNACCEPTABLE_CREDENTIAL
 )

@@ -143,7 +143,8 @@ func supportText(groups []supportedBy) string {
 // CheckLevels returns UNSUPPORTED_VERSION if the finalized feature levels do not allow one of the records. Nodes of an
 // older release could not read such a record. Every record needs level 1 of metadata.version. A record with an ELR or a
 // last known ELR also needs level 1 of eligible.leader.replicas.version, and a config of a group level 1 of
-// group.version. A FeatureLevel record in the list counts for the records after it.
+// group.version. Records for security need level 2 of metadata.version. A FeatureLevel record in the list
+// counts for the records after it.
 func CheckLevels(im *image.Image, records []*metadatapb.Record) error {
 	const first = 1
 	version, elr := im.Feature(image.FeatureMetadataVersion), im.Feature(image.FeatureEligibleLeaderReplicas)
@@ -159,6 +160,8 @@ func CheckLevels(im *image.Image, records []*metadatapb.Record) error {
 			groups = f.GetLevel()
 		case version < first:
 			return refusedBy(levelNeeded(image.FeatureMetadataVersion, first, version))
+		case version < image.SecurityMetadataVersion && needsSecurityVersion(r):
+			return refusedBy(levelNeeded(image.FeatureMetadataVersion, image.SecurityMetadataVersion, version))
 		case elr < first && namesELR(r):
 			return refusedBy(levelNeeded(image.FeatureEligibleLeaderReplicas, first, elr))
 		case groups < groupConfigsLevel && r.GetConfig().GetResourceType() == metadatapb.ResourceType_RESOURCE_TYPE_GROUP && r.GetConfig().Value != nil:

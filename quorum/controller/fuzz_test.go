@@ -61,6 +61,7 @@ func fuzzHarness(t fataler, elr bool) *harness {
 	for id := range int32(6) {
 		h.startBroker(id, []string{"", "r1", "r2"}[id%3])
 	}
+	h.write([]*metadatapb.Record{{Kind: &metadatapb.Record_Acl{Acl: parseACL("allow read topic prefixed h User:eve *")}}})
 	active := part(ids{0, 1, 2}, ids{0, 1, 2}, 0, 3, 5)
 	h.place("healthy", active)
 	shrunk := part(ids{1, 2, 3}, ids{1}, 1, 1, 2)
@@ -126,12 +127,12 @@ func fuzzedAPIs(im *image.Image) []fuzzed {
 		fuzzedAPI("UnregisterBroker", controller.UnregisterBroker, &controllerpb.UnregisterBrokerRequest{BrokerId: 0}),
 		fuzzedAPI("UpdateFeatures", controller.UpdateFeatures,
 			&controllerpb.UpdateFeaturesRequest{Updates: []*controllerpb.FeatureUpdate{{Name: image.FeatureEligibleLeaderReplicas, Type: 3}}},
-			&controllerpb.UpdateFeaturesRequest{Updates: []*controllerpb.FeatureUpdate{{Name: image.FeatureMetadataVersion, Level: 1, Type: 1}}}),
+			&controllerpb.UpdateFeaturesRequest{Updates: []*controllerpb.FeatureUpdate{{Name: image.FeatureMetadataVersion, Level: image.MetadataVersion, Type: 1}}}),
 		fuzzedAPI("ConfirmLineage", controller.ConfirmLineage, &controllerpb.ConfirmLineageRequest{}),
 		fuzzedAPI("AllocateProducerIds", controller.AllocateProducerIds, &controllerpb.AllocateProducerIdsRequest{BrokerId: 1, BrokerEpoch: epoch(1)}),
 	}
 	apis[len(apis)-1].repeats = true
-	return append(apis, fuzzedMembership()...)
+	return append(append(apis, fuzzedMembership()...), fuzzedSecurity()...)
 }
 
 // fuzzedMembership returns the requests about the quorum. Their decisions also depend on its members.

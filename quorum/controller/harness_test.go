@@ -57,7 +57,7 @@ func newHarness(t fataler) *harness {
 func (h *harness) view() controller.View {
 	return controller.View{
 		Image: h.image, NextOffset: h.image.Offset() + 1, Liveness: h.liveness, Limits: h.limits, Defaults: h.defaults,
-		ClusterID: testCluster, Now: h.now, Rand: h.rand, NewID: h.newID,
+		ClusterID: testCluster, Now: h.now, Rand: h.rand, NewID: h.newID, NewSecret: func() []byte { return []byte("secret") },
 	}
 }
 

@@ -78,7 +78,7 @@ func RegisterBroker(v View, req *controllerpb.RegisterBrokerRequest) (Decision[*
 	}
 	d.Records = brokerRemoval.records()
 	offset := v.NextOffset + image.MetadataOffset(len(d.Records))
-	record := newRegistration(req)
+	record := newRegistration(v.Image, req)
 	record.BrokerEpoch, record.RegistrationOffset = int64(offset), int64(offset)
 	record.Fenced, record.StateSinceMs, record.StopKind = true, v.nowMs(), r.stop
 	record.LostReplicas = int32(min(len(r.lost), 1<<31-1))
@@ -106,7 +106,7 @@ func amendRegistration(v View, req *controllerpb.RegisterBrokerRequest, r *regis
 	if left == 0 && sameRegistration(old, req) {
 		return d
 	}
-	record := newRegistration(req)
+	record := newRegistration(v.Image, req)
 	offset := v.NextOffset + image.MetadataOffset(left)
 	record.BrokerEpoch, record.RegistrationOffset = int64(old.Epoch), int64(offset)
 	record.Fenced, record.InControlledShutdown = old.Fenced, old.InControlledShutdown
@@ -134,12 +134,18 @@ func amendRegistration(v View, req *controllerpb.RegisterBrokerRequest, r *regis
 	return d
 }
 
-func newRegistration(req *controllerpb.RegisterBrokerRequest) *metadatapb.RegisterBroker {
+func newRegistration(im *image.Image, req *controllerpb.RegisterBrokerRequest) *metadatapb.RegisterBroker {
 	features := plainFeatures(req.GetFeatures())
 	slices.SortFunc(features, compareFeatures)
+	listeners := plainListeners(req.GetListeners())
+	if im.Feature(image.FeatureMetadataVersion) >= image.SecurityMetadataVersion {
+		for i, l := range req.GetListeners() {
+			listeners[i].SecurityProtocol = l.GetSecurityProtocol()
+		}
+	}
 	return &metadatapb.RegisterBroker{
 		BrokerId: req.GetBrokerId(), IncarnationId: req.GetIncarnationId(), DirectoryId: req.GetDirectoryId(),
-		Listeners: plainListeners(req.GetListeners()), Rack: req.Rack, Features: features,
+		Listeners: listeners, Rack: req.Rack, Features: features,
 		StopKind: req.GetStopKind(), PreviousBrokerEpoch: req.PreviousBrokerEpoch,
 	}
 }

@@ -135,8 +135,8 @@ func checkListeners(listeners []*metadatapb.Listener) error {
 		return controllerpb.Refuse(codeInvalidRegistration, "the registration has %d listeners, permitted are 1 to %d", len(listeners), listenersMax)
 	}
 	for i, l := range listeners {
-		if n := max(len(l.GetName()), len(l.GetHost())); n > nodeTextMax {
-			return controllerpb.Refuse(codeInvalidRegistration, "name or host of listener %d has %d bytes, the limit is %d", i+1, n, nodeTextMax)
+		if n := max(len(l.GetName()), len(l.GetHost()), len(l.GetSecurityProtocol())); n > nodeTextMax {
+			return controllerpb.Refuse(codeInvalidRegistration, "name, host or protocol of listener %d has %d bytes, the limit is %d", i+1, n, nodeTextMax)
 		}
 		if l.GetName() == "" || l.GetHost() == "" || l.GetPort() < 1 || l.GetPort() > 65535 {
 			return controllerpb.Refuse(codeInvalidRegistration,

@@ -39,6 +39,8 @@ func (s *script) operator() string {
 		return carryOut(s.h, d, err) + s.wouldWrite(d.Response.GetRecords()) + reasonLines(d.Reasons)
 	case "quorum", "add-controller", "remove-controller", "transfer":
 		return s.quorum()
+	case "create-acls", "delete-acls", "alter-users", "alter-quotas":
+		return s.security()
 	case "elect":
 		return s.elect()
 	case "grow":

@@ -161,6 +161,9 @@ func (s *script) cluster() string {
 	if s.text("elr", "on") == "off" {
 		s.h.defaults.EligibleLeaderReplicas = 0
 	}
+	if s.has("metadata-version") {
+		s.h.startAt(int32(s.int("metadata-version", 0)))
+	}
 	if s.has("empty") {
 		return ""
 	}

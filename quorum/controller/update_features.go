@@ -25,6 +25,7 @@ import (
 //   - This controller, all registered controllers, all members of the quorum and all registered brokers, fenced or not,
 //     support the level.
 //   - An upgrade does not lower the level, and a downgrade does not raise it.
+//   - The level of metadata.version is not lowered.
 //   - A safe downgrade does not remove the possible leaders of a partition (see below).
 //
 // A level that is already finalized is not written again (Kafka writes it). Level 0 disables the feature.
@@ -117,6 +118,8 @@ func checkUpdate(v View, u *controllerpb.FeatureUpdate) error {
 		return refuse("level %d is below the finalized level %d: request a downgrade", level, old)
 	case !upgrade && level > old:
 		return refuse("level %d is above the finalized level %d: request an upgrade", level, old)
+	case level < old && name == image.FeatureMetadataVersion:
+		return refuse("the log may contain records of level %d, which older releases cannot read: keep this level", old)
 	}
 	if name == image.FeatureEligibleLeaderReplicas && level == 0 && old > 0 && u.GetType() == updateSafeDowngrade {
 		if n, first := losingCandidates(v.Image); n > 0 {

@@ -31,6 +31,8 @@ type View struct {
 	Rand *rand.Rand
 	// NewID returns a new id for a topic if the request has none.
 	NewID func() image.UUID
+	// NewSecret returns unpredictable bytes for the cluster secret.
+	NewSecret func() []byte
 }
 
 func (v View) lastOffset() image.MetadataOffset { return v.NextOffset - 1 }

@@ -2,6 +2,7 @@ package eventloop
 
 import (
 	"context"
+	cryptorand "crypto/rand"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -267,8 +268,15 @@ func (l *Loop) view() controller.View {
 	return controller.View{
 		Image: c.pending, NextOffset: c.pending.Offset() + 1,
 		Liveness: c.liveness, Limits: l.cfg.Limits, Defaults: l.cfg.Defaults,
-		ClusterID: l.cfg.ClusterID, Now: l.env.Now(), Rand: l.rand, NewID: l.newID,
+		ClusterID: l.cfg.ClusterID, Now: l.env.Now(), Rand: l.rand, NewID: l.newID, NewSecret: newSecret,
 	}
+}
+
+// newSecret returns 256 random bits. It does not use the loop's random source, whose output is visible in topic ids.
+func newSecret() []byte {
+	var secret [32]byte
+	cryptorand.Read(secret[:])
+	return secret[:]
 }
 
 // newID returns a random UUID that is not zero.

@@ -80,6 +80,8 @@ func (a *app) server(ctx context.Context, f *serverFlags, logger *slog.Logger, l
 	ignoreBrokenPipe()
 	defer handleNodeSignals(logger, a.stderr, f.logFormat == "json")()
 	return node.Run(ctx, node.RunOptions{
+		MakePrivate: env.MakePrivate,
+
 		Config: cfg, Env: e, Logger: logger, LogLevel: level, Version: version(), Parent: a.variable(node.ParentVariable), Stderr: a.stderr, Exit: os.Exit,
 		Explain: func(err error) error { return explain(err) },
 	})

@@ -87,8 +87,11 @@ func readPid(files env.FS, dir string) (int, error) {
 // Earlier releases created it readable for all users. The node also runs if it may not change the permissions, as in a
 // container whose volume belongs to another user.
 func (o RunOptions) protectDataDir() {
+	if o.MakePrivate == nil {
+		return
+	}
 	dir := o.Config.DataDir
-	if changed, err := env.MakePrivate(dir); err != nil {
+	if changed, err := o.MakePrivate(dir); err != nil {
 		o.Logger.Warn("other users may be able to read the data directory", "error", err, "action", "run as its owner: chmod -R go= "+dir)
 	} else if changed {
 		o.Logger.Info("the data directory is now accessible only to its owner", "dataDir", dir)

@@ -46,6 +46,8 @@ type RunOptions struct {
 	Logger *slog.Logger
 	// LogLevel is the level of Logger, which Kafka clients can change. Nil means that they cannot.
 	LogLevel *slog.LevelVar
+	// MakePrivate is [env.MakePrivate] if Env has the files of the operating system. Nil leaves the permissions unchanged.
+	MakePrivate func(dir string) (changed bool, err error)
 	// Version is part of the first log line.
 	Version string
 	// Parent is the value of the environment variable ParentVariable, or empty without a supervisor.

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security"
+	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -25,7 +26,7 @@ type admin struct {
 	// reader sends read requests to the active controller.
 	reader controllerpb.ReaderApiClient
 	// connect returns the connection to a node's GRPC listener.
-	connect func(address string) (grpc.ClientConnInterface, error)
+	connect func(node certs.Target, address string) (grpc.ClientConnInterface, error)
 	applied *metadata.Cell
 	newest  func() *image.Image
 	now     func() time.Time
@@ -35,42 +36,42 @@ type admin struct {
 // CreateTopics forwards the creation of topics. The request contains the request id and the topic ids, so a repetition
 // has the same result.
 func (ad *admin) CreateTopics(ctx context.Context, c security.Caller, r *controllerpb.CreateTopicsRequest) (*controllerpb.CreateTopicsResponse, error) {
-	return ad.operator.CreateTopics(client.WithPrincipal(ctx, c.Principal), r)
+	return ad.operator.CreateTopics(client.Forward(ctx, c), r)
 }
 
 // DeleteTopics forwards the deletion of topics.
 func (ad *admin) DeleteTopics(ctx context.Context, c security.Caller, r *controllerpb.DeleteTopicsRequest) (*controllerpb.DeleteTopicsResponse, error) {
-	return ad.operator.DeleteTopics(client.WithPrincipal(ctx, c.Principal), r)
+	return ad.operator.DeleteTopics(client.Forward(ctx, c), r)
 }
 
 // CreatePartitions forwards the creation of partitions.
 func (ad *admin) CreatePartitions(ctx context.Context, c security.Caller, r *controllerpb.CreatePartitionsRequest) (*controllerpb.CreatePartitionsResponse, error) {
-	return ad.operator.CreatePartitions(client.WithPrincipal(ctx, c.Principal), r)
+	return ad.operator.CreatePartitions(client.Forward(ctx, c), r)
 }
 
 // AlterConfigs forwards changes of topic or broker configurations.
 func (ad *admin) AlterConfigs(ctx context.Context, c security.Caller, r *controllerpb.AlterConfigsRequest) (*controllerpb.AlterConfigsResponse, error) {
-	return ad.operator.AlterConfigs(client.WithPrincipal(ctx, c.Principal), r)
+	return ad.operator.AlterConfigs(client.Forward(ctx, c), r)
 }
 
 // ElectLeaders forwards the election of partition leaders.
 func (ad *admin) ElectLeaders(ctx context.Context, c security.Caller, r *controllerpb.ElectLeadersRequest) (*controllerpb.ElectLeadersResponse, error) {
-	return ad.operator.ElectLeaders(client.WithPrincipal(ctx, c.Principal), r)
+	return ad.operator.ElectLeaders(client.Forward(ctx, c), r)
 }
 
 // AlterPartitionReassignments forwards the start or the cancellation of partition reassignments.
 func (ad *admin) AlterPartitionReassignments(ctx context.Context, c security.Caller, r *controllerpb.AlterPartitionReassignmentsRequest) (*controllerpb.AlterPartitionReassignmentsResponse, error) {
-	return ad.operator.AlterPartitionReassignments(client.WithPrincipal(ctx, c.Principal), r)
+	return ad.operator.AlterPartitionReassignments(client.Forward(ctx, c), r)
 }
 
 // UnregisterBroker forwards the removal of a broker's registration.
 func (ad *admin) UnregisterBroker(ctx context.Context, c security.Caller, r *controllerpb.UnregisterBrokerRequest) (*controllerpb.UnregisterBrokerResponse, error) {
-	return ad.operator.UnregisterBroker(client.WithPrincipal(ctx, c.Principal), r)
+	return ad.operator.UnregisterBroker(client.Forward(ctx, c), r)
 }
 
 // UpdateFeatures forwards a change of finalized feature levels.
 func (ad *admin) UpdateFeatures(ctx context.Context, c security.Caller, r *controllerpb.UpdateFeaturesRequest) (*controllerpb.UpdateFeaturesResponse, error) {
-	return ad.operator.UpdateFeatures(client.WithPrincipal(ctx, c.Principal), r)
+	return ad.operator.UpdateFeatures(client.Forward(ctx, c), r)
 }
 
 // WaitApplied waits until this broker has applied the metadata up to offset. It returns an error only if the context
@@ -118,7 +119,7 @@ func (ad *admin) waitBroker(ctx context.Context, offset image.MetadataOffset, id
 			}
 			continue
 		}
-		applied, err := ad.askBroker(ctx, address, offset)
+		applied, err := ad.askBroker(ctx, id, address, offset)
 		if err != nil {
 			env.Sleep(ctx, controllerRetryMin)
 		}
@@ -130,8 +131,8 @@ func (ad *admin) waitBroker(ctx context.Context, offset image.MetadataOffset, id
 // askBroker sends one WaitMetadata request to a broker. It returns the metadata offset that the broker has applied,
 // which is at least offset. The request ends after brokerPollMax, so that waitBroker can check whether the broker is
 // still unfenced.
-func (ad *admin) askBroker(ctx context.Context, address string, offset image.MetadataOffset) (image.MetadataOffset, error) {
-	conn, err := ad.connect(address)
+func (ad *admin) askBroker(ctx context.Context, id image.BrokerID, address string, offset image.MetadataOffset) (image.MetadataOffset, error) {
+	conn, err := ad.connect(certs.Broker(int32(id)), address)
 	if err != nil {
 		return image.NoOffset, err
 	}

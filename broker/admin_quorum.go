@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate/broker/kafka"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -78,7 +79,7 @@ func (ad *admin) controllerOffset(ctx context.Context, address string) (image.Me
 	if address == "" {
 		return image.NoOffset, false
 	}
-	conn, err := ad.connect(address)
+	conn, err := ad.connect(certs.AnyController, address)
 	if err != nil {
 		return image.NoOffset, false
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -136,11 +137,13 @@ func (b *Broker) makeParts() error {
 		Metadata: clusterView{b}, Settings: b.cfg.Settings, Partitions: b.replicas, LogDir: logDir{b},
 		Admin: &admin{
 			id: b.cfg.ID, operator: b.grpc.operator, reader: controllerpb.NewReaderApiClient(b.client), now: b.env.Now, applied: b.applied, newest: b.newest.Image,
-			connect: func(address string) (grpc.ClientConnInterface, error) { return b.client.Conn(address) },
+			connect: func(node certs.Target, address string) (grpc.ClientConnInterface, error) {
+				return b.client.ConnTo(node, address)
+			},
 		},
 		ProducerIDs: b.producerIDs, Groups: b.groups, Transactions: b.transactions,
 	}, b.env.Clock, b.log, kafka.NewMetrics(b.kafkaMetrics))
-	b.server = newServer(reads{b}, b.RegisterServices, b.cfg.TLS)
+	b.server = newServer(reads{b}, b.RegisterServices, b.gate())
 	return nil
 }
 

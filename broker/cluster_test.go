@@ -57,7 +57,7 @@ func startQuorum(t testing.TB) (*faultenv.Network, *fakeQuorum) {
 	t.Cleanup(network.Close)
 	ctx, cancel := context.WithCancel(context.Background())
 	q := &fakeQuorum{
-		t: t, grpc: grpc.NewServer(append(client.ServerOptions(nil), grpc.WaitForHandlers(true))...), stop: ctx, end: cancel,
+		t: t, grpc: grpc.NewServer(append(client.ServerOptions(), grpc.WaitForHandlers(true))...), stop: ctx, end: cancel,
 		log: metadatatest.NewLog(), im: image.Empty(), changed: make(chan struct{}), lastHeartbeat: map[int32]*controllerpb.BrokerHeartbeatRequest{},
 	}
 	controllerpb.RegisterBrokerApiServer(q.grpc, q)

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/security"
+	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/internal/settings"
 )
 
@@ -43,7 +44,7 @@ type Config struct {
 	// GRPCConnectionsMax limits the open connections of the GRPC listener. Default [client.ConnectionsMax].
 	GRPCConnectionsMax int
 	// TLS configures the GRPC listener and all outgoing connections. Nil means plain text.
-	TLS *tls.Config
+	TLS *certs.Store
 	// Listeners are the addresses that other nodes and clients use (advertised.listeners). They must include GRPC and
 	// every client listener.
 	Listeners []image.Listener

@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/broker/replicas"
 	"github.com/quorate/quorate/broker/transactions"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // loadBytes is how much of a log a coordinator reads at once while it loads its state.
@@ -45,7 +46,7 @@ func (b *Broker) newTransactions() *transactions.Manager {
 			if !ok {
 				return nil, fmt.Errorf("broker: broker %d is fenced or not registered", id)
 			}
-			return b.client.Conn(address)
+			return b.client.ConnTo(certs.Broker(int32(id)), address)
 		},
 	})
 }

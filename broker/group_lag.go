@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorate/quorate/broker/coordinator/group"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security/certs"
 	brokerpb "github.com/quorate/quorate/proto/broker/v1"
 )
 
@@ -156,7 +157,7 @@ func (l *groupLag) ask(ctx context.Context, im *image.Image, id image.BrokerID, 
 	if !ok {
 		return nil
 	}
-	conn, err := l.b.client.Conn(address)
+	conn, err := l.b.client.ConnTo(certs.Broker(int32(id)), address)
 	if err != nil {
 		return nil
 	}

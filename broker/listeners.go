@@ -35,7 +35,7 @@ func (b *Broker) listen(ctx context.Context) (ls listeners, err error) {
 	}
 	if !b.cfg.Attached {
 		if l := open(listenerGRPC, b.cfg.GRPCAddress); l != nil {
-			ls.grpc = b.connections.Count(l, b.cfg.TLS, b.cfg.GRPCConnectionsMax)
+			ls.grpc = b.gate().Listen(l, &b.connections, b.cfg.GRPCConnectionsMax)
 		}
 	}
 	if err != nil {

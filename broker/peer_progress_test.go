@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate/broker/metadata/metadatatest"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -33,7 +34,7 @@ func TestRequestsShareTheProgressOfABroker(t *testing.T) {
 	im := metadatatest.NewWorld(t).Put(metadatatest.BrokerRecord(1, 0), metadatatest.BrokerRecord(2, 1))
 	ad := &admin{
 		id: 1, newest: func() *image.Image { return im },
-		connect: func(string) (grpc.ClientConnInterface, error) { return peer, nil },
+		connect: func(certs.Target, string) (grpc.ClientConnInterface, error) { return peer, nil },
 	}
 	wait := func(offset image.MetadataOffset) {
 		if err := ad.WaitEveryBroker(t.Context(), offset, []image.BrokerID{2}); err != nil {

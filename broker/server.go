@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"net"
 
@@ -11,8 +10,8 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/reflection"
 
-	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/reader"
+	"github.com/quorate/quorate/internal/security/gate"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -23,8 +22,12 @@ type server struct {
 	health *health.Server
 }
 
-func newServer(source reader.Source, register func(grpc.ServiceRegistrar), tlsConfig *tls.Config) *server {
-	s := &server{grpc: grpc.NewServer(append(client.ServerOptions(tlsConfig), grpc.WaitForHandlers(true))...), health: health.NewServer()}
+func (b *Broker) gate() gate.Gate {
+	return gate.Gate{TLS: b.cfg.TLS, Authorizer: b.cfg.Authorizer, Audit: b.cfg.Audit, Image: b.newest.Image}
+}
+
+func newServer(source reader.Source, register func(grpc.ServiceRegistrar), g gate.Gate) *server {
+	s := &server{grpc: grpc.NewServer(append(g.ServerOptions(), grpc.WaitForHandlers(true))...), health: health.NewServer()}
 	controllerpb.RegisterReaderApiServer(s.grpc, reader.New(source))
 	register(s.grpc)
 	healthpb.RegisterHealthServer(s.grpc, s.health)

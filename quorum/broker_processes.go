@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/quorum/controller"
 	"github.com/quorate/quorate/quorum/eventloop"
@@ -70,7 +71,7 @@ type connectionKey struct{}
 
 func (n *Node) newBrokerProcesses(ctx context.Context) *brokerProcesses {
 	return &brokerProcesses{
-		ctx: ctx, network: n.cfg.Env.Network, image: n.fsm.Image, isActive: func() bool { return n.loop.Active() != nil },
+		ctx: ctx, network: n.cfg.TLS.Network(n.cfg.Env.Network, certs.AnyNode), image: n.fsm.Image, isActive: func() bool { return n.loop.Active() != nil },
 		fence:      n.fenceRefusingBroker,
 		heartbeats: map[image.BrokerID]heartbeatConnection{}, checks: map[brokerProcess]bool{}, ended: map[image.BrokerID]image.BrokerEpoch{},
 	}

@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,6 +10,7 @@ import (
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security"
+	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/internal/settings"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/quorum/controller"
@@ -48,8 +48,9 @@ type Config struct {
 	RaftAdvertised string
 	// Bootstrap contains the GRPC addresses of some controllers. This node's own address may be one of them.
 	Bootstrap []string
-	// TLS is used for all listeners and outgoing connections. Nil means plain text.
-	TLS *tls.Config
+	// TLS is used for the GRPC listener and for outgoing gRPC connections. Nil means plain text. RaftTLS is used for Raft,
+	// and its default is TLS.
+	TLS, RaftTLS *certs.Store
 
 	// Authorizer decides the rights of users. Nil means that no ACLs are enforced.
 	Authorizer *security.Authorizer

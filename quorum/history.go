@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate/fsm"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	"github.com/quorate/quorate/quorum/history"
 )
@@ -74,7 +75,7 @@ func (n *Node) historySources() []history.Source {
 		}
 		sources = append(sources, history.Source{Name: fmt.Sprintf("controller %v at %s", c.ID, address),
 			Read: func(ctx context.Context, from, end image.MetadataOffset, take func(history.Piece) error) error {
-				conn, err := n.client.Conn(address)
+				conn, err := n.client.ConnTo(certs.Controller(int32(c.ID)), address)
 				if err != nil {
 					return err
 				}

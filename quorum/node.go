@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ import (
 	"github.com/quorate/quorate/fsm/snapshot"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/reader"
+	"github.com/quorate/quorate/internal/security/gate"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	"github.com/quorate/quorate/quorum/eventloop"
 	"github.com/quorate/quorate/quorum/membership"
@@ -90,7 +92,7 @@ func New(cfg Config) (*Node, error) {
 		Env: cfg.Env, Logger: cfg.Logger, FSM: n.fsm, ClusterID: cfg.ClusterID,
 		ID:            raftnode.ServerID{NodeID: int32(cfg.NodeID), DirectoryID: cfg.DirectoryID.String()},
 		Dir:           filepath.Join(cfg.DataDir, "raft"),
-		ListenAddress: cfg.RaftAddress, AdvertisedAddress: cfg.RaftAdvertised, TLS: cfg.TLS,
+		ListenAddress: cfg.RaftAddress, AdvertisedAddress: cfg.RaftAdvertised, TLS: cmp.Or(cfg.RaftTLS, cfg.TLS), Audit: cfg.Audit,
 		ElectionTimeout:  cfg.ElectionTimeout,
 		SnapshotInterval: snapshotInterval(cfg.SnapshotEntries),
 		SnapshotEntries:  cfg.SnapshotEntries, SnapshotBytes: uint64(cfg.SnapshotBytes), TrailingEntries: cfg.TrailingEntries,
@@ -148,7 +150,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("quorum: listen for GRPC on %s: %w; free the port or correct listeners", n.cfg.GRPCAddress, err)
 	}
-	listener = n.connections.Count(listener, n.cfg.TLS, n.cfg.GRPCConnectionsMax)
+	listener = n.gate().Listen(listener, &n.connections, n.cfg.GRPCConnectionsMax)
 	n.client, err = client.New(client.Config{
 		Network: n.cfg.Env.Network, TLS: n.cfg.TLS, Controllers: n.cfg.Bootstrap, ClusterID: n.cfg.ClusterID, Logger: n.cfg.Logger,
 	})
@@ -180,10 +182,14 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	return errors.Join(err, n.shutdown(stop, &parts))
 }
 
+func (n *Node) gate() gate.Gate {
+	return gate.Gate{TLS: n.cfg.TLS, Authorizer: n.cfg.Authorizer, Audit: n.cfg.Audit, Image: n.fsm.Image}
+}
+
 // serve starts the gRPC server.
 func (n *Node) serve(ctx context.Context, listener net.Listener, parts *sync.WaitGroup, failed chan<- error) {
-	options := append(client.ServerOptions(n.cfg.TLS), grpc.StatsHandler(n.processes),
-		grpc.ChainUnaryInterceptor(authorizeUnary, n.guardUnary), grpc.ChainStreamInterceptor(authorizeStream, n.guardStream))
+	options := append(n.gate().ServerOptions(), grpc.StatsHandler(n.processes),
+		grpc.ChainUnaryInterceptor(n.guardUnary), grpc.ChainStreamInterceptor(n.guardStream))
 	n.server = grpc.NewServer(options...)
 	n.health = health.NewServer()
 	controllerpb.RegisterBrokerApiServer(n.server, &brokerServer{n: n})

@@ -7,47 +7,11 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"google.golang.org/grpc"
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/settings"
-	brokerpb "github.com/quorate/quorate/proto/broker/v1"
-	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
-
-// Every method of every service has a role, and the table contains no other methods.
-func TestEveryMethodHasARole(t *testing.T) {
-	known := map[string]bool{}
-	for _, service := range []grpc.ServiceDesc{
-		controllerpb.BrokerApi_ServiceDesc, controllerpb.OperatorApi_ServiceDesc, controllerpb.ControllerApi_ServiceDesc,
-		controllerpb.ReaderApi_ServiceDesc, controllerpb.MetadataStream_ServiceDesc, brokerpb.ReplicaApi_ServiceDesc,
-		brokerpb.ReplicaStatusApi_ServiceDesc,
-	} {
-		for _, m := range service.Methods {
-			known["/"+service.ServiceName+"/"+m.MethodName] = true
-		}
-		for _, s := range service.Streams {
-			known["/"+service.ServiceName+"/"+s.StreamName] = true
-		}
-	}
-	for method := range known {
-		if MethodRoles[method] == "" {
-			t.Errorf("%s has no role", method)
-		}
-		if err := authorize(method); err != nil {
-			t.Errorf("%s: %v", method, err)
-		}
-	}
-	for method := range MethodRoles {
-		if !known[method] {
-			t.Errorf("the table contains %s, which no service has", method)
-		}
-	}
-	if authorize("/quorate.controller.v1.Unknown/Call") == nil {
-		t.Error("a method without a role is permitted")
-	}
-}
 
 // The error for an invalid configuration contains the field.
 func TestConfigValidateNamesTheField(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/quorate/quorate/fsm/record"
 	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
-	"github.com/quorate/quorate/quorum"
 	"github.com/quorate/quorate/quorum/quorumtest"
 )
 
@@ -23,15 +23,15 @@ func TestPrincipalIsPartOfTheCause(t *testing.T) {
 			_, err := controllerpb.NewOperatorApiClient(c.Client).CreateTopics(ctx, &controllerpb.CreateTopicsRequest{Topics: []*controllerpb.CreatableTopic{{Name: name}}})
 			return err
 		}
-		alice := client.WithPrincipal(soon(t), "User:alice é")
-		for name, ctx := range map[string]context.Context{"own": client.WithPrincipal(soon(t), ""), "forwarded": alice} {
+		alice := forward(soon(t), "User:alice é")
+		for name, ctx := range map[string]context.Context{"own": soon(t), "forwarded": alice} {
 			if err := create(ctx, name); err != nil {
 				t.Fatal(err)
 			}
 		}
 		for name, ctx := range map[string]context.Context{
-			"long": client.WithPrincipal(soon(t), strings.Repeat("x", 257)), "two": client.WithPrincipal(alice, "User:bob"),
-			"bytes": client.WithPrincipal(soon(t), "User:\xff\xfe"),
+			"long": forward(soon(t), "User:"+strings.Repeat("x", 250)), "two": forward(alice, "User:bob"),
+			"bytes": forward(soon(t), "User:\xff\xfe"),
 		} {
 			if err := create(ctx, name); !quorumtest.Refused(err, controllerpb.ErrorCode_ERROR_CODE_INVALID_REQUEST) {
 				t.Errorf("%s: %v", name, err)
@@ -55,8 +55,12 @@ func TestPrincipalIsPartOfTheCause(t *testing.T) {
 				}
 			}
 		}
-		if len(got) != 2 || got["own"] != quorum.PrincipalAnonymous || got["forwarded"] != "User:alice é" {
+		if len(got) != 2 || got["own"] != security.Anonymous || got["forwarded"] != "User:alice é" {
 			t.Errorf("the log has the principals %v", got)
 		}
 	})
+}
+
+func forward(ctx context.Context, principal string) context.Context {
+	return client.Forward(ctx, security.Caller{Principal: principal})
 }

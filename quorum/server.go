@@ -1,16 +1,12 @@
 package quorum
 
 import (
-	"cmp"
 	"context"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorate/quorate/fsm/image"
-	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/quorum/controller"
@@ -53,7 +49,7 @@ func ask[Q proto.Message, R any](ctx context.Context, n *Node, cause *metadatapb
 }
 
 func brokerCause(ctx context.Context, name string, id int32) *metadatapb.Cause {
-	return &metadatapb.Cause{Name: name, Principal: principalOf(ctx), BrokerId: &id}
+	return &metadatapb.Cause{Name: name, Principal: security.CallerOf(ctx).Principal, BrokerId: &id}
 }
 
 // RegisterBroker implements BrokerApi.
@@ -147,52 +143,6 @@ func (s *peerServer) RegisterController(ctx context.Context, r *controllerpb.Reg
 	if err := s.n.checkRegistration(ctx, r); err != nil {
 		return nil, refusal(err, s.n.ActiveController())
 	}
-	response, _, err := ask(ctx, s.n, &metadatapb.Cause{Name: "RegisterController", Principal: principalOf(ctx)}, r, controller.RegisterController, nil)
+	response, _, err := ask(ctx, s.n, &metadatapb.Cause{Name: "RegisterController", Principal: security.CallerOf(ctx).Principal}, r, controller.RegisterController, nil)
 	return response, err
-}
-
-// requestIDMax limits the size of a request id in bytes, because it is written to the metadata log.
-const requestIDMax = 256
-
-type principalKey struct{}
-
-// principalOf returns the principal that sent the request, or for which a broker forwards it.
-func principalOf(ctx context.Context) string {
-	if p, ok := ctx.Value(principalKey{}).(string); ok {
-		return p
-	}
-	return PrincipalAnonymous
-}
-
-// authorize returns an error for a method that has no role in MethodRoles. Every caller may use the health service and
-// the reflection service.
-func authorize(method string) error {
-	if _, ok := MethodRoles[method]; ok || isOpen(method) {
-		return nil
-	}
-	return status.Errorf(codes.Unimplemented, "method %s has no role", method)
-}
-
-// authorizeUnary checks the method of a call and stores the caller's principal in the context. A caller may name
-// another principal, for which it forwards the request. There is no authentication yet, so every caller may do so.
-func authorizeUnary(ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-	if err := authorize(info.FullMethod); err != nil {
-		return nil, err
-	}
-	principal, err := client.ForwardedPrincipal(ctx)
-	if err != nil {
-		return nil, refusal(controllerpb.Refuse(controllerpb.ErrorCode_ERROR_CODE_INVALID_REQUEST, "%v", err), nil)
-	}
-	if r, ok := request.(interface{ GetRequestId() string }); ok && len(r.GetRequestId()) > requestIDMax {
-		return nil, refusal(controllerpb.Refuse(controllerpb.ErrorCode_ERROR_CODE_INVALID_REQUEST,
-			"the request id has %d bytes, the limit is %d", len(r.GetRequestId()), requestIDMax), nil)
-	}
-	return next(context.WithValue(ctx, principalKey{}, cmp.Or(principal, PrincipalAnonymous)), request)
-}
-
-func authorizeStream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
-	if err := authorize(info.FullMethod); err != nil {
-		return err
-	}
-	return next(server, stream)
 }

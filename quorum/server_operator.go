@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/quorum/controller"
@@ -13,7 +14,8 @@ import (
 )
 
 func operatorCause(ctx context.Context, name, requestID string) *metadatapb.Cause {
-	return &metadatapb.Cause{Name: name, Principal: principalOf(ctx), RequestId: requestID}
+	caller := security.CallerOf(ctx)
+	return &metadatapb.Cause{Name: name, Principal: caller.Principal, Address: caller.Host(), RequestId: requestID}
 }
 
 // CreatePartitions implements OperatorApi.

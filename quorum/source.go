@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/reader"
+	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/quorum/eventloop"
@@ -24,7 +25,7 @@ func (n *Node) Read(ctx context.Context, options *controllerpb.ReadOptions) (*im
 	case options.GetLocal():
 		return n.fsm.Image(), nil
 	}
-	r, err := n.loop.Do(ctx, &eventloop.Operation{Cause: &metadatapb.Cause{Name: "Read", Principal: principalOf(ctx)}})
+	r, err := n.loop.Do(ctx, &eventloop.Operation{Cause: &metadatapb.Cause{Name: "Read", Principal: security.CallerOf(ctx).Principal}})
 	return r.Image, refusal(err, n.ActiveController())
 }
 

@@ -86,7 +86,7 @@ func (n *Node) guardUnary(ctx context.Context, request any, info *grpc.UnaryServ
 	}
 	response, err := next(ctx, request)
 	if s := n.raft.Superseded(); s != nil {
-		return nil, n.supersededRefusal(s, MethodRoles[info.FullMethod] != RoleReader)
+		return nil, n.supersededRefusal(s, !strings.HasPrefix(info.FullMethod, controllerService+"ReaderApi/"))
 	}
 	return response, err
 }

@@ -6,13 +6,14 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
 // Via returns a function that opens metadata streams through the connections of a client.
 func Via(c *client.Client) Open {
 	return func(ctx context.Context, address string, r *controllerpb.FollowRequest) (Stream, error) {
-		conn, err := c.Conn(address)
+		conn, err := c.ConnTo(certs.AnyController, address)
 		if err != nil {
 			return nil, err
 		}

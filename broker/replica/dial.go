@@ -2,20 +2,21 @@ package replica
 
 import (
 	"context"
-	"crypto/tls"
 	"net"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
 
+	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // Dialer opens connections to other brokers.
 type Dialer interface {
 	// Dial returns a connection that opens when it is first used. The caller closes it.
-	Dial(address string) (Conn, error)
+	Dial(broker image.BrokerID, address string) (Conn, error)
 }
 
 // Conn is a connection to a broker.
@@ -26,19 +27,19 @@ type Conn interface {
 	Close() error
 }
 
-// GRPC returns a Dialer for gRPC connections, with the options that all nodes use. If tlsConfig is nil, the connections
+// GRPC returns a Dialer for gRPC connections, with the options that all nodes use. If store is nil, the connections
 // are not encrypted.
-func GRPC(network env.Network, tlsConfig *tls.Config) Dialer { return grpcDialer{network, tlsConfig} }
+func GRPC(network env.Network, store *certs.Store) Dialer { return grpcDialer{network, store} }
 
 type grpcDialer struct {
-	network   env.Network
-	tlsConfig *tls.Config
+	network env.Network
+	store   *certs.Store
 }
 
-func (d grpcDialer) Dial(address string) (Conn, error) {
+func (d grpcDialer) Dial(broker image.BrokerID, address string) (Conn, error) {
 	c := &grpcConn{network: countingNetwork{Network: d.network, received: new(atomic.Int64)}}
 	var err error
-	c.ClientConn, err = grpc.NewClient(client.Target(address), client.DialOptions(c.network, d.tlsConfig)...)
+	c.ClientConn, err = grpc.NewClient(client.Target(address), client.DialOptions(d.store.Network(c.network, certs.Broker(int32(broker))))...)
 	return c, err
 }
 

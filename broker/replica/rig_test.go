@@ -187,7 +187,7 @@ func (r *rig) serve(host, address string, id image.BrokerID, change func(*replic
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	l.grpc = grpc.NewServer(client.ServerOptions(nil)...)
+	l.grpc = grpc.NewServer(client.ServerOptions()...)
 	brokerpb.RegisterReplicaApiServer(l.grpc, l.server)
 	go func() { l.served <- l.grpc.Serve(listener) }()
 	return l

@@ -27,7 +27,7 @@ type peer struct {
 }
 
 func (r *rig) peer() *peer {
-	conn, err := grpc.NewClient(client.Target(leaderAddress), client.DialOptions(r.network.Host("n4"), nil)...)
+	conn, err := grpc.NewClient(client.Target(leaderAddress), client.DialOptions(r.network.Host("n4"))...)
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -57,7 +57,7 @@ type received struct {
 // stream opens a stream to the leader and fetches over it until it fails. answered reports whether the leader has
 // accepted at least one request.
 func (f *fetcher) stream(ctx context.Context) (answered bool, err error) {
-	conn, err := f.manager.dialer.Dial(f.endpoint.address)
+	conn, err := f.manager.dialer.Dial(f.endpoint.leader, f.endpoint.address)
 	if err != nil {
 		return false, err
 	}

@@ -2,7 +2,6 @@ package replicas
 
 import (
 	"context"
-	"crypto/tls"
 	"log/slog"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/quorate/quorate/broker/metadata"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/internal/settings"
 )
 
@@ -30,7 +30,7 @@ type Config struct {
 	// Settings returns the values in the broker's own configuration file. It may be nil.
 	Settings settings.Lookup
 	// TLS is used for connections to other brokers. Nil means plain text.
-	TLS    *tls.Config
+	TLS    *certs.Store
 	Env    *env.Env
 	Logger *slog.Logger
 

@@ -10,9 +10,10 @@ import (
 
 	"github.com/quorate/quorate/cmd/quorate/inspect"
 	"github.com/quorate/quorate/fsm/record"
+	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
-	"github.com/quorate/quorate/quorum"
 )
 
 // logRange is the range of metadata offsets that the user requested. It includes both ends.
@@ -140,7 +141,7 @@ func causeText(c *metadatapb.Cause) string {
 	if c.BrokerId != nil {
 		text += fmt.Sprintf(" broker %d", c.GetBrokerId())
 	}
-	if p := c.GetPrincipal(); p != "" && p != quorum.PrincipalAnonymous {
+	if p := c.GetPrincipal(); p != "" && p != security.Anonymous && p != client.LegacyAnonymous {
 		text += " by " + p
 	}
 	return text

@@ -78,12 +78,13 @@ func (a *app) server(ctx context.Context, f *serverFlags, logger *slog.Logger, l
 	}
 	env.CreatePrivately()
 	ignoreBrokenPipe()
-	defer handleNodeSignals(logger, a.stderr, f.logFormat == "json")()
+	reload := make(chan struct{}, 1)
+	defer handleNodeSignals(logger, a.stderr, f.logFormat == "json", reload)()
 	return node.Run(ctx, node.RunOptions{
 		MakePrivate: env.MakePrivate,
 
 		Config: cfg, Env: e, Logger: logger, LogLevel: level, Version: version(), Parent: a.variable(node.ParentVariable), Stderr: a.stderr, Exit: os.Exit,
-		Explain: func(err error) error { return explain(err) },
+		Explain: func(err error) error { return explain(err) }, Reload: reload,
 	})
 }
 

@@ -17,8 +17,8 @@ import (
 func ignoreBrokenPipe() { signal.Ignore(syscall.SIGPIPE) }
 
 // handleNodeSignals handles SIGHUP and SIGQUIT until stop is called, because by default both signals end the process.
-// SIGHUP only writes a log line. SIGQUIT writes the stacks of all goroutines to the log.
-func handleNodeSignals(logger *slog.Logger, stderr io.Writer, json bool) (stop func()) {
+// SIGHUP sends to reload, unless the channel is full. SIGQUIT writes the stacks of all goroutines to the log.
+func handleNodeSignals(logger *slog.Logger, stderr io.Writer, json bool, reload chan<- struct{}) (stop func()) {
 	received := make(chan os.Signal, 1)
 	signal.Notify(received, syscall.SIGHUP, syscall.SIGQUIT)
 	var handler sync.WaitGroup
@@ -28,7 +28,11 @@ func handleNodeSignals(logger *slog.Logger, stderr io.Writer, json bool) (stop f
 				logStacks(logger, stderr, json)
 				continue
 			}
-			logger.Info("SIGHUP ignored: the configuration is read only at start; SIGTERM stops the node")
+			logger.Info("SIGHUP: reading the TLS files again; the configuration is read only at start; SIGTERM stops the node")
+			select {
+			case reload <- struct{}{}:
+			default:
+			}
 		}
 	})
 	return func() {

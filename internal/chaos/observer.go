@@ -90,7 +90,7 @@ func (o *Observer) run(ctx context.Context) {
 func (o *Observer) follow(ctx context.Context, address string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	conn, err := grpc.NewClient(client.Target(address), client.DialOptions(o.access.Network, nil)...)
+	conn, err := grpc.NewClient(client.Target(address), client.DialOptions(o.access.Network)...)
 	if err != nil {
 		return
 	}

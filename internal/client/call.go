@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -38,7 +39,7 @@ func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method st
 	if err != nil {
 		return nil, err
 	}
-	cc, err := c.conns.get(active.Address)
+	cc, err := c.ConnTo(certs.AnyController, active.Address)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +137,7 @@ func because(err, last error) error {
 // attempt calls request once. sent reports whether a part of the request may have been sent. If the response takes too
 // long and another controller has become active, attempt cancels the request.
 func (c *Client) attempt(ctx context.Context, active Controller, request func(context.Context, grpc.ClientConnInterface) error) (sent bool, err error) {
-	cc, err := c.conns.get(active.Address)
+	cc, err := c.ConnTo(certs.AnyController, active.Address)
 	if err != nil {
 		return false, err
 	}

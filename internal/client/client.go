@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -60,12 +61,16 @@ func New(cfg Config) (*Client, error) {
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
-	dials := &dials{Network: cfg.Network, encrypted: cfg.TLS != nil, results: make(map[string]dialResult)}
-	options := append(DialOptions(dials, cfg.TLS), grpc.WithStatsHandler(sentMark{}))
+	dials := &dials{results: make(map[string]dialOutcome)}
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Client{cfg: cfg, logger: logger, foreign: make(map[string]string), dials: dials, ctx: ctx, cancel: cancel}
-	c.conns = conns{options: append(options, c.lineageOptions()...), open: make(map[string]*grpc.ClientConn)}
+	c.conns = conns{options: c.dialOptions, open: make(map[destination]*grpc.ClientConn)}
 	return c, nil
+}
+
+func (c *Client) dialOptions(node certs.Target) []grpc.DialOption {
+	network := recordingNetwork{c.cfg.TLS.Network(c.cfg.Network, node), c.dials}
+	return append(append(DialOptions(network), grpc.WithStatsHandler(sentMark{})), c.lineageOptions()...)
 }
 
 // Close closes all connections and waits for the client's goroutines. Requests in flight fail.
@@ -79,9 +84,19 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Conn returns a connection to the GRPC listener at an address. The client owns the connection, so the caller must not
-// close it.
-func (c *Client) Conn(address string) (*grpc.ClientConn, error) { return c.conns.get(address) }
+// Conn is like [Client.ConnTo], but accepts any node of the cluster. Use it only for reads whose results are displayed.
+func (c *Client) Conn(address string) (*grpc.ClientConn, error) {
+	return c.ConnTo(certs.AnyNode, address)
+}
+
+// ConnTo returns a connection to the GRPC listener at an address. With TLS, calls fail unless the listener has the
+// certificate of the node. The client owns the connection, so the caller must not close it.
+func (c *Client) ConnTo(node certs.Target, address string) (*grpc.ClientConn, error) {
+	if c.cfg.TLS.DialsPlain() {
+		node = certs.AnyNode // one connection for each address is enough
+	}
+	return c.conns.get(destination{address, node})
+}
 
 // Known returns the known addresses of controllers: first the configured ones, then those that controllers have
 // reported.
@@ -138,7 +153,8 @@ func (c *Client) Cached() (Controller, bool) {
 }
 
 // Active returns the active controller. If none is known, it asks the controllers repeatedly until the context ends.
-// The error is then [ErrNoController], and contains the last response of each controller.
+// The error is then [ErrNoController], and contains the last response of each controller. If the client has no right to
+// ask, Active returns the [*Refusal] at once.
 func (c *Client) Active(ctx context.Context) (Controller, error) {
 	var said error
 	wait := roundWaitMin
@@ -147,7 +163,7 @@ func (c *Client) Active(ctx context.Context) (Controller, error) {
 			return a, nil
 		}
 		a, err := c.locate(ctx, rounds)
-		if err == nil || errors.Is(err, ErrClosed) {
+		if _, denied := AsRefusal(err); err == nil || denied || errors.Is(err, ErrClosed) {
 			return a, err
 		}
 		if said == nil || ctx.Err() == nil {

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // Limits of the search for the active controller.
@@ -47,7 +47,7 @@ type Config struct {
 	// cluster.
 	ClusterID string
 	// TLS configures the connections. Nil means plain text.
-	TLS *tls.Config
+	TLS *certs.Store
 	// Logger receives one line for each change of the active controller. Nil means no log.
 	Logger *slog.Logger
 }

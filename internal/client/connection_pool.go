@@ -2,32 +2,42 @@ package client
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/stats"
+
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
-// conns contains one gRPC connection for each address. A connection is opened when it is first used.
+// conns contains one gRPC connection for each destination. A connection is opened when it is first used.
 type conns struct {
-	options []grpc.DialOption
+	options func(certs.Target) []grpc.DialOption
 
 	mu     sync.Mutex
-	open   map[string]*grpc.ClientConn
-	order  []string // by last use, oldest first
+	open   map[destination]*grpc.ClientConn
+	order  []destination // by last use, oldest first
 	closed bool
 }
 
-// get returns the connection to an address. It creates the connection if there is none.
-func (cs *conns) get(address string) (*grpc.ClientConn, error) {
+// destination is an address with the node that must listen there.
+type destination struct {
+	address string
+	node    certs.Target
+}
+
+// get returns the connection to a destination. It creates the connection if there is none.
+func (cs *conns) get(to destination) (*grpc.ClientConn, error) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if cs.closed {
 		return nil, ErrClosed
 	}
-	if cc, ok := cs.open[address]; ok {
-		cs.touch(address)
+	if cc, ok := cs.open[to]; ok {
+		i := slices.Index(cs.order, to)
+		cs.order = append(slices.Delete(cs.order, i, i+1), to)
 		return cc, nil
 	}
 	if len(cs.open) >= connectionsMax {
@@ -36,22 +46,13 @@ func (cs *conns) get(address string) (*grpc.ClientConn, error) {
 		cs.open[oldest].Close()
 		delete(cs.open, oldest)
 	}
-	cc, err := grpc.NewClient(Target(address), cs.options...)
+	cc, err := grpc.NewClient(Target(to.address), cs.options(to.node)...)
 	if err != nil {
 		return nil, err
 	}
-	cs.open[address] = cc
-	cs.order = append(cs.order, address)
+	cs.open[to] = cc
+	cs.order = append(cs.order, to)
 	return cc, nil
-}
-
-func (cs *conns) touch(address string) {
-	for i, a := range cs.order {
-		if a == address {
-			cs.order = append(append(cs.order[:i:i], cs.order[i+1:]...), address)
-			return
-		}
-	}
 }
 
 func (cs *conns) close() {

@@ -22,10 +22,10 @@ func TestForeignConnectionsAreCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	var counts client.Connections
-	server := grpc.NewServer(client.ServerOptions(nil)...)
+	server := grpc.NewServer(client.ServerOptions()...)
 	healthpb.RegisterHealthServer(server, health.NewServer())
 	served := make(chan error, 1)
-	go func() { served <- server.Serve(counts.Count(listener, nil, client.ConnectionsMax)) }()
+	go func() { served <- server.Serve(counts.Count(listener, client.ConnectionsMax)) }()
 	conn, err := grpc.NewClient(client.Target(listener.Addr().String()), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -12,7 +11,6 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/protobuf/proto"
@@ -52,15 +50,11 @@ const (
 	redialWaitMax = 250 * time.Millisecond
 )
 
-// DialOptions returns the options of every outgoing gRPC connection of a node or a command. A nil tlsConfig means plain
-// text.
-func DialOptions(network env.Network, tlsConfig *tls.Config) []grpc.DialOption {
-	creds := insecure.NewCredentials()
-	if tlsConfig != nil {
-		creds = credentials.NewTLS(tlsConfig)
-	}
+// DialOptions returns the options of every outgoing gRPC connection of a node or a command. For TLS, pass the result of
+// [certs.Store.Network].
+func DialOptions(network env.Network) []grpc.DialOption {
 	return []grpc.DialOption{
-		grpc.WithTransportCredentials(creds),
+		grpc.WithTransportCredentials(insecure.NewCredentials()), // the network does the handshake
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 			return network.Dial(ctx, address)
 		}),
@@ -94,9 +88,9 @@ func IsRefused(ctx context.Context, network env.Network, address string) bool {
 func Target(address string) string { return "passthrough:///" + address }
 
 // ServerOptions returns the options of every gRPC server. Their message sizes and keepalive times match the options
-// that [DialOptions] returns for clients. A nil tlsConfig means plain text.
-func ServerOptions(tlsConfig *tls.Config) []grpc.ServerOption {
-	options := []grpc.ServerOption{
+// that [DialOptions] returns for clients.
+func ServerOptions() []grpc.ServerOption {
+	return []grpc.ServerOption{
 		grpc.MaxRecvMsgSize(RequestBytesMax),
 		grpc.MaxSendMsgSize(AnswerBytesMax),
 		grpc.MaxConcurrentStreams(StreamsMax),
@@ -104,10 +98,6 @@ func ServerOptions(tlsConfig *tls.Config) []grpc.ServerOption {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: keepaliveTimeMin, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: KeepaliveTime, Timeout: KeepaliveTimeout}),
 	}
-	if tlsConfig != nil {
-		options = append(options, grpc.Creds(credentials.NewTLS(tlsConfig)))
-	}
-	return options
 }
 
 // checkRequestSize returns an error for a request above RequestBytesMax, because every server would refuse it with a

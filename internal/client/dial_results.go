@@ -3,11 +3,13 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"sync"
 	"syscall"
 
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // dialResult is the result of the last attempt to connect to an address.
@@ -19,55 +21,62 @@ const (
 	dialUnknownHost                   // the name has no address
 	dialForeign                       // the listener closed the connection, or does not use HTTP/2
 	dialSpeaks                        // the listener uses HTTP/2
+	dialNoTLS                         // the TLS handshake failed
 )
 
-// dials is a network that also records the result of the last attempt to connect to each address. The client needs the
-// results for error messages, because gRPC returns them only as text. The methods may be called from any goroutine.
-type dials struct {
-	env.Network
-	// encrypted is set if the connections use TLS. In this case Dial does not check whether the listener uses HTTP/2,
-	// because it cannot read the encrypted bytes.
-	encrypted bool
-
-	mu      sync.Mutex
-	results map[string]dialResult
+// dialOutcome is a dialResult with its error, which is set only for dialNoTLS.
+type dialOutcome struct {
+	result dialResult
+	err    error
 }
 
-// result returns the result of the last attempt to connect to an address.
-func (d *dials) result(address string) dialResult {
+// dials records the result of the last attempt to connect to each address. The client needs the results for error
+// messages, because gRPC returns them only as text. The methods may be called from any goroutine.
+type dials struct {
+	mu      sync.Mutex
+	results map[string]dialOutcome
+}
+
+// last returns the outcome of the last attempt to connect to an address.
+func (d *dials) last(address string) dialOutcome {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.results[address]
 }
 
-func (d *dials) set(address string, r dialResult) {
+func (d *dials) set(address string, r dialResult, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, known := d.results[address]; !known && len(d.results) >= connectionsMax {
 		clear(d.results)
 	}
-	d.results[address] = r
+	d.results[address] = dialOutcome{r, err}
+}
+
+// recordingNetwork is a network that records the results of Dial.
+type recordingNetwork struct {
+	env.Network
+	dials *dials
 }
 
 // Dial implements [env.Network].
-func (d *dials) Dial(ctx context.Context, address string) (net.Conn, error) {
-	conn, err := d.Network.Dial(ctx, address)
+func (n recordingNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := n.Network.Dial(ctx, address)
 	var name *net.DNSError
-	switch {
+	switch last := n.dials.last(address).result; {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		d.set(address, dialRefused)
+		n.dials.set(address, dialRefused, nil)
 	case errors.As(err, &name) && name.IsNotFound:
-		d.set(address, dialUnknownHost)
-	case err != nil:
-		d.set(address, dialSilent)
+		n.dials.set(address, dialUnknownHost, nil)
+	case errors.Is(err, certs.ErrHandshake) && ctx.Err() == nil:
+		n.dials.set(address, dialNoTLS, err)
+	case err != nil, last != dialForeign && last != dialNoTLS: // keep these two until the listener uses HTTP/2
+		n.dials.set(address, dialSilent, nil)
 	}
-	if err != nil || d.encrypted {
-		return conn, err
+	if err != nil {
+		return nil, err
 	}
-	if d.result(address) != dialForeign { // keep dialForeign until the listener uses HTTP/2
-		d.set(address, dialSilent)
-	}
-	return &dialedConn{Conn: conn, dials: d, address: address}, nil
+	return &dialedConn{Conn: conn, dials: n.dials, address: address}, nil
 }
 
 // dialedConn checks whether the first frame from the listener is a SETTINGS frame, as HTTP/2 requires (RFC 9113, 3.4).
@@ -91,16 +100,20 @@ func (c *dialedConn) Read(p []byte) (int, error) {
 	if at := frameTypeAt - c.seen; n > at {
 		c.seen = frameTypeAt + 1
 		if p[at] == frameSettings {
-			c.dials.set(c.address, dialSpeaks)
+			c.dials.set(c.address, dialSpeaks, nil)
 		} else {
-			c.dials.set(c.address, dialForeign)
+			c.dials.set(c.address, dialForeign, nil)
 		}
 		return n, err
 	}
 	c.seen += n
 	if err != nil && !errors.Is(err, net.ErrClosed) && !isTimeout(err) { // the listener closed the connection
 		c.seen = frameTypeAt + 1
-		c.dials.set(c.address, dialForeign)
+		if certs.PeerOf(c.Conn).TLS { // with TLS 1.3, the server checks the client after the client's handshake has ended
+			c.dials.set(c.address, dialNoTLS, fmt.Errorf("it closed the connection after the TLS handshake (%w): check the port and this client's certificate", err))
+		} else {
+			c.dials.set(c.address, dialForeign, nil)
+		}
 	}
 	return n, err
 }

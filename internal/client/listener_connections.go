@@ -1,12 +1,14 @@
 package client
 
 import (
-	"crypto/tls"
 	"net"
 	"sync"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/quorate/quorate/internal/security"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // ConnectionsMax is the default limit of open connections to a gRPC listener. Each node of a cluster needs only a few.
@@ -18,7 +20,8 @@ const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 // Connections counts and limits the connections to gRPC listeners. The zero value is ready to use. Any goroutine may
 // read the numbers.
 type Connections struct {
-	open atomic.Int64
+	// open is the number of open connections. users counts those with the certificate of a user.
+	open, users atomic.Int64
 	// refused is the number of connections that were closed at once because too many were open. foreign is the number
 	// of connections that did not use HTTP/2.
 	refused, foreign atomic.Int64
@@ -45,18 +48,16 @@ func (c *Connections) Collectors() []prometheus.Collector {
 	}
 }
 
-// Count returns a listener that counts the connections of l, and keeps at most max of them open. Use it for a gRPC
-// server whose [ServerOptions] have the same tlsConfig. With TLS, connections that do not use HTTP/2 are not counted
-// separately.
-func (c *Connections) Count(l net.Listener, tlsConfig *tls.Config, max int) net.Listener {
-	return &countedListener{Listener: l, counts: c, encrypted: tlsConfig != nil, max: int64(max)}
+// Count returns a listener that counts the connections of l, and keeps at most max of them open. Users with a certificate
+// get at most half of them, so that nodes can always connect. With TLS, l must do the handshakes.
+func (c *Connections) Count(l net.Listener, max int) net.Listener {
+	return &countedListener{Listener: l, counts: c, max: int64(max)}
 }
 
 type countedListener struct {
 	net.Listener
-	counts    *Connections
-	encrypted bool
-	max       int64
+	counts *Connections
+	max    int64
 }
 
 // Accept returns the next connection. It closes connections above the limit at once, so that their clients can try
@@ -67,21 +68,26 @@ func (l *countedListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if l.counts.open.Add(1) <= l.max {
-			return &countedConn{Conn: conn, counts: l.counts, encrypted: l.encrypted}, nil
+		peer := certs.PeerOf(conn)
+		c := &countedConn{Conn: conn, counts: l.counts}
+		if peer.TLS && peer.Node == (security.Node{}) {
+			c.users = 1
 		}
-		l.counts.open.Add(-1)
+		if open, users := l.counts.open.Add(1), l.counts.users.Add(c.users); open <= l.max && users <= l.max/2 {
+			return c, nil
+		}
+		c.release()
 		l.counts.refused.Add(1)
 		conn.Close()
 	}
 }
 
 // countedConn is an accepted connection. Its Close method updates the number of open connections. Close also counts the
-// connection as foreign if its first bytes were not the HTTP/2 preface, and TLS is not used.
+// connection as foreign if its first bytes were not the HTTP/2 preface.
 type countedConn struct {
 	net.Conn
-	counts    *Connections
-	encrypted bool
+	counts *Connections
+	users  int64 // 1 for a user with a certificate, otherwise 0
 	// seen is the number of received bytes that were compared with the HTTP/2 preface. wrong is set if they differ from
 	// the preface.
 	seen   atomic.Int32
@@ -102,10 +108,18 @@ func (c *countedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// NetConn returns the wrapped connection, for [certs.PeerOf].
+func (c *countedConn) NetConn() net.Conn { return c.Conn }
+
+func (c *countedConn) release() {
+	c.counts.open.Add(-1)
+	c.counts.users.Add(-c.users)
+}
+
 func (c *countedConn) Close() error {
 	c.closed.Do(func() {
-		c.counts.open.Add(-1)
-		if !c.encrypted && (c.wrong.Load() || int(c.seen.Load()) < len(preface)) {
+		c.release()
+		if c.wrong.Load() || int(c.seen.Load()) < len(preface) {
 			c.counts.foreign.Add(1)
 		}
 	})

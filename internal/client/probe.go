@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -94,6 +95,16 @@ func (s *sweep) activeController(floor rank) (Controller, bool) {
 		}
 	}
 	return Controller{}, false
+}
+
+// denied returns a [*Refusal] if no controller has sent its status, and one has refused it for lack of rights.
+func (s *sweep) denied() error {
+	for _, a := range s.answers {
+		if r, ok := AsRefusal(a.Err); ok && s.answered == 0 && r.Code == controllerpb.ErrorCode_ERROR_CODE_CLUSTER_AUTHORIZATION_FAILED {
+			return r
+		}
+	}
+	return nil
 }
 
 // why returns a summary of all responses in one line, for an error message.
@@ -189,13 +200,13 @@ func (c *Client) learnFrom(a Answer) []string {
 
 // ask sends a NodeStatus request to one controller.
 func (c *Client) ask(ctx context.Context, address string) Answer {
-	cc, err := c.conns.get(address)
+	cc, err := c.ConnTo(certs.AnyController, address)
 	if err != nil {
 		return Answer{Address: address, Err: err}
 	}
 	status, err := controllerpb.NewReaderApiClient(cc).NodeStatus(ctx, &controllerpb.NodeStatusRequest{})
 	if err != nil {
-		return Answer{Address: address, Err: &NoStatusError{Reason: reasonOf(c.dials.result(address), err), Err: err}}
+		return Answer{Address: address, Err: &NoStatusError{Reason: reasonOf(c.dials.last(address), err), Err: err}}
 	}
 	if c.cfg.ClusterID != "" && status.GetClusterId() != c.cfg.ClusterID {
 		c.warnForeign(address, status.GetClusterId())
@@ -265,7 +276,7 @@ func (c *Client) search(r *round, grace time.Duration) {
 	if ok {
 		r.found = found
 		c.follow(found)
-	} else {
+	} else if r.err = s.denied(); r.err == nil {
 		r.err = &NoControllerError{Reason: errors.New(s.why())}
 	}
 	c.mu.Lock()

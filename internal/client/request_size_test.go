@@ -25,7 +25,7 @@ func TestRequestBytesAreBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := grpc.NewServer(client.ServerOptions(nil)...)
+	server := grpc.NewServer(client.ServerOptions()...)
 	healthpb.RegisterHealthServer(server, health.NewServer())
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(listener) }()
@@ -40,7 +40,7 @@ func TestRequestBytesAreBounded(t *testing.T) {
 		_, err = healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{Service: strings.Repeat("x", bytes-frame)})
 		return err
 	}
-	ours := client.DialOptions(env.OS("").Network, nil)
+	ours := client.DialOptions(env.OS("").Network)
 	if err := ask(client.RequestBytesMax, ours...); status.Code(err) != codes.NotFound {
 		t.Errorf("exactly the limit: %v", err)
 	}

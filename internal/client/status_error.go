@@ -21,16 +21,20 @@ func (e *NoStatusError) Unwrap() error { return e.Err }
 
 const silent = "does not answer"
 
-// reasonOf returns the value of [NoStatusError].Reason for a failed request. r is the result of connecting to the
+// reasonOf returns the value of [NoStatusError].Reason for a failed request. dial is the result of connecting to the
 // address.
-func reasonOf(r dialResult, err error) string {
-	switch {
+func reasonOf(dial dialOutcome, err error) string {
+	switch r := dial.result; {
+	case status.Code(err) == codes.PermissionDenied:
+		return "refuses: " + status.Convert(err).Message()
+	case r == dialNoTLS:
+		return "cannot be used: " + dial.err.Error()
 	case r == dialRefused:
 		return silent + ": nothing listens there"
 	case r == dialUnknownHost:
 		return silent + ": the name is not known"
 	case r == dialForeign:
-		return "accepts connections, but is not a GRPC listener: check the port"
+		return "accepts connections, but is not a GRPC listener: check the port, and whether it requires TLS"
 	case r == dialSpeaks && status.Code(err) == codes.Unimplemented:
 		return "answers, but is not a Quorate node: check the port"
 	}

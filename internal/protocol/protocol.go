@@ -49,7 +49,7 @@ func Recognize(first [4]byte) Protocol {
 // listeners are all listeners of the node.
 func Action(p Protocol, listeners []image.Listener) string {
 	if p == TLS {
-		return "this listener does not use TLS: connect in plain text"
+		return "this listener does not use TLS: connect in plain text, or set ssl.keystore.location and the listener's security protocol"
 	}
 	for _, l := range listeners {
 		if l.Name == string(p) {

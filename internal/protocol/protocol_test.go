@@ -29,7 +29,7 @@ func TestActionContainsThePort(t *testing.T) {
 		protocol.Kafka: "use the KAFKA listener of this node, b1:9092",
 		protocol.GRPC:  "use the GRPC listener of this node, [::1]:9192",
 		protocol.Raft:  "use the RAFT listener of another node: this one has none",
-		protocol.TLS:   "this listener does not use TLS: connect in plain text",
+		protocol.TLS:   "this listener does not use TLS: connect in plain text, or set ssl.keystore.location and the listener's security protocol",
 	} {
 		if got := protocol.Action(speaks, listeners); got != want {
 			t.Errorf("%s: %q, want %q", speaks, got, want)

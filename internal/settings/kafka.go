@@ -2,6 +2,9 @@ package settings
 
 import "strings"
 
+// ConvertToPEM is the advice for a keystore or truststore in one of Java's formats.
+const ConvertToPEM = "convert PKCS12 with openssl pkcs12 -in FILE.p12 -nodes -out FILE.pem, and JKS first with keytool -importkeystore"
+
 // KafkaKeys contains the configuration keys of Apache Kafka's brokers and controllers that are not in [Topics] or
 // [Node], including keys that Kafka 4 has removed. Names are separated by spaces. A name that ends with a dot
 // matches all keys with this prefix. If several names match a key, the longest one applies.
@@ -10,10 +13,11 @@ var KafkaKeys = []struct {
 	Why, Names string
 }{
 	{Refused, "connections are not encrypted or authenticated", `
-		ssl. sasl. security. delegation.token. password.encoder. principal.builder.class connections.max.reauth.ms`},
+		sasl. security. delegation.token. password.encoder. principal.builder.class connections.max.reauth.ms`},
 	{Refused, "policies and quotas would not be enforced", `
 		alter.config.policy. create.topic.policy. client.quota. max.connection.creation.rate max.connections.per.ip.overrides`},
 	{Refused, "references in values are not resolved", `config.providers`},
+	{Refused, "keys and certificates are read from unencrypted PEM files, see ssl.keystore.location", `ssl.`},
 	{Refused, "use controller.quorum.bootstrap.servers, and --initial-controllers of quorate format", `controller.quorum.voters`},
 	{Refused, "use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms", `log.message.timestamp.difference.max.ms`},
 
@@ -37,6 +41,7 @@ var KafkaKeys = []struct {
 	{NoEffect, "metrics are served by the HTTP listener", `auto.include.jmx.reporter kafka.metrics. metric.reporters metrics. telemetry.`},
 	{NoEffect, "one partition is compacted at a time, with buffers of a fixed size", `log.cleaner.`},
 	{NoEffect, "nodes connect to the GRPC and RAFT listeners of other nodes", `controller.listener.names inter.broker.listener.name`},
+	{NoEffect, "nodes are identified by role and id, not by host", `ssl.endpoint.identification.algorithm`},
 	{NoEffect, "all listeners open at the same time", `early.start.listeners`},
 	{NoEffect, "consumers read from leaders", `replica.selector.class`},
 	{NoEffect, "it has a fixed value", `group.consumer. group.coordinator. offsets.load.buffer.size offsets.topic.compression.codec`},

@@ -110,7 +110,7 @@ func TestCheck(t *testing.T) {
 		{"log.cleaner.io.max.bytes.per.second", "many", "must be a number of at least 1"},
 		{"log.cleaner.io.max.bytes.per.second", "1e300", ""},
 		{"log.cleaner.enable", "false", "must be true: compacted topics are always compacted"},
-		{"ssl.keystore.location", "/k", "cannot be set: connections are not encrypted or authenticated"},
+		{"ssl.keystore.type", "JKS", "must be PEM: " + settings.ConvertToPEM},
 		{"listener.name.client.sasl.enabled.mechanisms", "PLAIN", "cannot be set: connections are not encrypted or authenticated"},
 		{"num.io.threads", "8", ""},
 	} {

@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"crypto/tls"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,6 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // Defaults of [Config].
@@ -49,7 +50,9 @@ type Config struct {
 	// configuration, to which the other members connect. Its default is ListenAddress.
 	ListenAddress, AdvertisedAddress string
 	// TLS is used for incoming and outgoing Raft connections. Nil means plain TCP.
-	TLS *tls.Config
+	TLS *certs.Store
+	// Audit receives the refusals of certificates. It may be nil.
+	Audit *security.Audit
 
 	// ElectionTimeout is the time without a leader after which a voter starts an election. The heartbeat and lease
 	// timeouts have the same value. The leader sends a heartbeat after a random time between a tenth and a fifth of

@@ -5,12 +5,10 @@ import (
 	"sync/atomic"
 )
 
-// trackedConn is a connection that removes itself from its [connSet] when it is closed. Close does not send a TLS close
-// notification. Sending it could block if the peer is dead, and Raft's messages do not need it.
+// trackedConn is a connection that removes itself from its [connSet] when it is closed.
 type trackedConn struct {
 	net.Conn
-	raw       net.Conn // the connection below Conn, or Conn itself
-	from      string   // server id in the peer's hello; empty for a connection that this node opened
+	from      string // server id in the peer's hello; empty for a connection that this node opened
 	onClose   func()
 	closing   atomic.Bool
 	pushedOut atomic.Bool
@@ -21,7 +19,7 @@ func (c *trackedConn) Close() error {
 	if c.closing.CompareAndSwap(false, true) && c.onClose != nil {
 		c.onClose()
 	}
-	return c.raw.Close()
+	return c.Conn.Close()
 }
 
 // connSet contains connections in the order in which they were added. The owner's lock protects it.

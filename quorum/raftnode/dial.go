@@ -2,13 +2,14 @@ package raftnode
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // errNotOpenYet is returned by Dial while this server still asks the other voters whether it may take part in Raft.
@@ -33,46 +34,45 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, timeout)
 	defer cancel()
-	conn, raw, said, err := l.connect(ctx, to, speakRaft)
+	conn, said, err := l.connect(ctx, to, speakRaft)
 	if err != nil {
 		return nil, err
 	}
 	if said.verdict != accepted {
-		raw.Close()
+		conn.Close()
 		err := l.refused(said, to)
 		l.checkVerdict(said, to.id)
 		return nil, err
 	}
-	tracked := &trackedConn{Conn: conn, raw: raw}
+	tracked := &trackedConn{Conn: conn}
 	if !l.register(&l.dialed, tracked) {
 		return nil, net.ErrClosed
 	}
 	return tracked, nil
 }
 
-// connect opens a connection, sends the hello and reads the answer. raw is the TCP connection below conn, or conn
-// itself without TLS. The caller must close raw.
-func (l *streamLayer) connect(ctx context.Context, to peerAddress, what purpose) (conn, raw net.Conn, said answer, err error) {
-	dialed, err := l.network.Dial(ctx, to.hostPort)
-	if err != nil {
-		return nil, nil, said, err
+// connect opens a connection, sends the hello and reads the answer. The caller must close the connection.
+func (l *streamLayer) connect(ctx context.Context, to peerAddress, what purpose) (conn net.Conn, said answer, err error) {
+	dialed, err := l.tls.Network(l.network, certs.Controller(to.id.NodeID)).Dial(ctx, to.hostPort)
+	if errors.Is(err, certs.ErrHandshake) && ctx.Err() == nil {
+		l.metrics.DialsFailed.Add(1)
+		l.refusals.Warn("out TLS"+to.String(), "cannot open a raft connection", "to", to.id.String(), "address", to.hostPort, "error", err)
 	}
-	conn = dialed
-	if l.tls != nil {
-		conn = tls.Client(dialed, l.clientTLS(to.hostPort))
+	if err != nil {
+		return nil, said, err
 	}
 	// Closing the connection ends the handshake when the context ends. SetDeadline would need the current time.
 	stop := context.AfterFunc(ctx, func() { dialed.Close() })
-	said, err = l.greetServer(conn, to, what)
+	said, err = l.greetServer(dialed, to, what)
 	if !stop() && ctx.Err() != nil {
 		err = ctx.Err() // the connection was closed because the context ended, so return the context's error
 	}
 	if err != nil {
 		dialed.Close()
 		l.metrics.DialsFailed.Add(1)
-		return nil, nil, said, fmt.Errorf("raftnode: handshake with %s: %w", to, err)
+		return nil, said, fmt.Errorf("raftnode: handshake with %s: %w", to, err)
 	}
-	return conn, dialed, said, nil
+	return dialed, said, nil
 }
 
 func (l *streamLayer) greetServer(conn net.Conn, to peerAddress, what purpose) (answer, error) {
@@ -141,19 +141,4 @@ func (l *streamLayer) refused(said answer, to peerAddress) *HandshakeRefusedErro
 	l.refusals.Warn("out "+said.verdict.String()+e.To+e.Listener, "raft connection was refused", "reason", e.Reason, "to", e.To,
 		"listener", e.Listener, "address", e.Address, "action", e.Action)
 	return e
-}
-
-// clientTLS returns the TLS configuration for a connection to hostPort. The server's certificate must contain this
-// host.
-func (l *streamLayer) clientTLS(hostPort string) *tls.Config {
-	if l.tls.ServerName != "" || l.tls.InsecureSkipVerify {
-		return l.tls
-	}
-	host, _, err := net.SplitHostPort(hostPort)
-	if err != nil {
-		return l.tls
-	}
-	c := l.tls.Clone()
-	c.ServerName = host
-	return c
 }

@@ -48,26 +48,27 @@ const (
 type verdict uint8
 
 const (
-	accepted       verdict = iota
-	wrongCluster           // another cluster id
-	wrongDirectory         // the hello is addressed to this node id, but to another directory id
-	wrongNode              // another node's id
-	ownID                  // the sender has this server's id
-	malformed              // not a handshake
-	tooSlow                // not complete within the time limit
-	tooMany                // closed because of newer connections
-	removedSender          // the sender was removed from the quorum
-	olderSender            // the sender's log is of an older lineage
-	superseded             // the listener has left the quorum, or the sender's log is of a newer lineage
-	staleListener          // the listener's directory lacks the incarnation in the hello
-	unknownSender          // the sender is not a member of the quorum
-	verdicts               // the number of verdicts that a listener sends
-	staleSender            // only at the dialer: its own directory lacks the incarnation in the listener's answer
+	accepted         verdict = iota
+	wrongCluster             // another cluster id
+	wrongDirectory           // the hello is addressed to this node id, but to another directory id
+	wrongNode                // another node's id
+	ownID                    // the sender has this server's id
+	malformed                // not a handshake
+	tooSlow                  // not complete within the time limit
+	tooMany                  // closed because of newer connections
+	removedSender            // the sender was removed from the quorum
+	olderSender              // the sender's log is of an older lineage
+	superseded               // the listener has left the quorum, or the sender's log is of a newer lineage
+	staleListener            // the listener's directory lacks the incarnation in the hello
+	unknownSender            // the sender is not a member of the quorum
+	wrongCertificate         // the TLS handshake failed, or the certificate is not the sender's; never sent
+	verdicts                 // the number of verdicts of a listener
+	staleSender              // only at the dialer: its own directory lacks the incarnation in the listener's answer
 )
 
 var verdictNames = [verdicts]string{
 	"accepted", ReasonWrongCluster, "wrong_directory", "wrong_node", "own_id", "malformed", "too_slow", "too_many", "removed",
-	"older_lineage", ReasonSuperseded, ReasonStale, "unknown_sender",
+	"older_lineage", ReasonSuperseded, ReasonStale, "unknown_sender", "wrong_certificate",
 }
 
 func (v verdict) String() string {

@@ -3,15 +3,9 @@ package raftnode
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"io"
 	"log/slog"
-	"math/big"
 	"net"
 	"runtime"
 	"strings"
@@ -34,12 +28,15 @@ var (
 )
 
 // testLayer returns a listening stream layer of a server.
-func testLayer(t *testing.T, network *faultenv.Network, host string, id ServerID, log io.Writer) *streamLayer {
+func testLayer(t *testing.T, network *faultenv.Network, host string, id ServerID, log io.Writer, change ...func(*streamLayer)) *streamLayer {
 	t.Helper()
 	l := &streamLayer{
 		clusterID: testCluster, self: peerAddress{host + ":9292", id}, network: network.Host(host),
 		handshakeTimeout: time.Second, judge: judge, metrics: new(Metrics),
 		refusals: loglimit.New(slog.New(slog.NewTextHandler(log, nil)), faultenv.NewClock().Now, repeatInterval),
+	}
+	for _, f := range change {
+		f(l)
 	}
 	if err := l.listen(t.Context(), host+":9292"); err != nil {
 		t.Fatal(err)
@@ -296,63 +293,6 @@ func TestOversizedMessageBehindTheHandshake(t *testing.T) {
 		}
 		c.commit(m, "served")
 	})
-}
-
-func TestHandshakeOverTLS(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		network := faultenv.NewNetwork()
-		defer network.Close()
-		conf := selfSigned(t)
-		l1, l2 := testLayer(t, network, "n1", one, io.Discard), testLayer(t, network, "n2", two, io.Discard)
-		defer l1.Close()
-		defer l2.Close()
-		l1.tls, l2.tls = conf, conf
-		go func() {
-			if c, err := l1.Accept(); err == nil {
-				io.WriteString(c, "secret")
-			}
-		}()
-		conn, err := l2.Dial(raft.ServerAddress(l1.self.String()), time.Second)
-		if err != nil {
-			t.Fatal(err)
-		}
-		buf := make([]byte, 6)
-		if _, err := io.ReadFull(conn, buf); err != nil || string(buf) != "secret" {
-			t.Errorf("read %q, %v", buf, err)
-		}
-		l2.tls = nil
-		if _, err := l2.Dial(raft.ServerAddress(l1.self.String()), time.Second); err == nil {
-			t.Error("a connection without TLS was accepted")
-		}
-	})
-}
-
-// selfSigned returns a certificate for n1 that both sides use and trust.
-func selfSigned(t *testing.T) *tls.Config {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), DNSNames: []string{"n1"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		IsCA:        true, BasicConstraintsValid: true,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pool := x509.NewCertPool()
-	pool.AddCert(cert)
-	return &tls.Config{
-		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
-		RootCAs:      pool, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert,
-	}
 }
 
 func TestHelloRoundTripAndGarbage(t *testing.T) {

@@ -178,7 +178,7 @@ func (n *Node) openTransport(ctx context.Context) error {
 	self := peerAddress{hostPort: n.cfg.AdvertisedAddress, id: n.cfg.ID}
 	n.layer = &streamLayer{
 		loaded: make(chan struct{}), mayJoin: make(chan struct{}),
-		clusterID: n.cfg.ClusterID, self: self, network: n.cfg.Env.Network, tls: n.cfg.TLS,
+		clusterID: n.cfg.ClusterID, self: self, network: n.cfg.Env.Network, tls: n.cfg.TLS, audit: n.cfg.Audit,
 		handshakeTimeout: n.cfg.RPCTimeout, judge: n.parts.judge, isRemoved: n.isRemoved,
 		lineage: n.lineage, superseded: n.superseded.Load, onSuperseded: n.Supersede,
 		refusals: loglimit.New(n.cfg.Logger, n.cfg.Env.Clock.Now, repeatInterval), metrics: &n.metrics,

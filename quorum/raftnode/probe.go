@@ -2,7 +2,6 @@ package raftnode
 
 import (
 	"context"
-	"crypto/tls"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/loglimit"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 type Prober struct {
 	Env *env.Env
 	// TLS has the same meaning as in [Config].
-	TLS       *tls.Config
+	TLS       *certs.Store
 	ClusterID string
 	// From is the id of the server that asks. Lineage is the lineage of its log: the history since an offline recovery.
 	// With [NoLineage], the listener does not compare lineages.
@@ -69,11 +69,11 @@ func (p Prober) Probe(ctx context.Context, to Server) (Probed, error) {
 		has: p.has, registered: p.Registered,
 	}
 	peer := peerAddress{hostPort: to.Address, id: to.ID}
-	_, raw, said, err := l.connect(ctx, peer, askOnly)
+	conn, said, err := l.connect(ctx, peer, askOnly)
 	if err != nil {
 		return Probed{}, err
 	}
-	raw.Close()
+	conn.Close()
 	out := Probed{Listener: said.listener, Lineage: said.lineage, said: said}
 	if said.verdict != accepted {
 		out.Refused = l.refused(said, peer)

@@ -2,8 +2,8 @@ package raftnode
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"sync"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/loglimit"
+	"github.com/quorate/quorate/internal/security"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 const (
@@ -23,6 +25,7 @@ const (
 	acceptedMax = 64
 	// ConnectionsMax limits the open connections of the RAFT listener.
 	ConnectionsMax = handshakesOpenMax + acceptedMax
+	listenerName   = "RAFT"
 	// acceptRetry is the pause after a failed accept.
 	acceptRetry = 50 * time.Millisecond
 )
@@ -32,7 +35,8 @@ type streamLayer struct {
 	clusterID        string
 	self             peerAddress
 	network          env.Network
-	tls              *tls.Config
+	tls              *certs.Store
+	audit            *security.Audit
 	handshakeTimeout time.Duration
 	judge            func(h hello, clusterID string, own ServerID) verdict
 	// isRemoved reports whether a sender was removed from the quorum. Nil means that none was.
@@ -84,7 +88,10 @@ func (l *streamLayer) listen(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	l.listener = listener
+	l.listener = l.tls.Listen(listener, handshakesOpenMax, func(peer net.Addr, err error) {
+		l.metrics.Handshakes[wrongCertificate].Add(1)
+		l.audit.Refused(security.Caller{Principal: security.Anonymous, Address: security.AddressOf(peer), Listener: listenerName}, "TLS handshake", err.Error())
+	})
 	l.ready = make(chan net.Conn)
 	l.closed = make(chan struct{})
 	l.ctx, l.stop = context.WithCancel(context.Background())
@@ -176,7 +183,7 @@ func (l *streamLayer) admit(raw net.Conn) bool {
 		raw.Close()
 		return false
 	}
-	c := &trackedConn{Conn: raw, raw: raw}
+	c := &trackedConn{Conn: raw}
 	if oldest := l.pending.add(c, handshakesOpenMax); oldest != nil {
 		oldest.pushedOut.Store(true)
 		oldest.Close()
@@ -188,12 +195,8 @@ func (l *streamLayer) admit(raw net.Conn) bool {
 // greet handles an incoming connection. It receives the handshake and answers it. If the sender is accepted, greet
 // passes the connection to Accept.
 func (l *streamLayer) greet(raw *trackedConn) {
-	conn := net.Conn(raw)
-	if l.tls != nil {
-		conn = tls.Server(raw, l.tls)
-	}
 	timer := time.AfterFunc(l.handshakeTimeout, func() { raw.Close() }) // SetDeadline would need the current time
-	h, v, err := l.receive(conn)
+	h, v, err := l.receive(raw.Conn)
 	if !timer.Stop() {
 		v = tooSlow
 	}
@@ -213,7 +216,7 @@ func (l *streamLayer) greet(raw *trackedConn) {
 		raw.Close()
 		return
 	}
-	tracked := &trackedConn{Conn: conn, raw: raw.raw, from: h.from}
+	tracked := &trackedConn{Conn: raw.Conn, from: h.from}
 	if !l.register(&l.accepted, tracked) {
 		return
 	}
@@ -228,11 +231,18 @@ func (l *streamLayer) greet(raw *trackedConn) {
 	}
 }
 
-// receive reads the hello and sends the verdict.
+// receive reads the hello and sends the verdict. A peer with the wrong certificate gets no answer.
 func (l *streamLayer) receive(conn net.Conn) (hello, verdict, error) {
+	peer := certs.PeerOf(conn)
+	if peer.TLS && !peer.Node.Controller {
+		return hello{}, wrongCertificate, l.refuseCertificate(conn, "the certificate names no controller")
+	}
 	h, err := readHello(conn)
 	if err != nil {
 		return h, malformed, err
+	}
+	if from, err := ParseServerID(h.from); err == nil && peer.TLS && from.NodeID != peer.Node.ID {
+		return h, wrongCertificate, l.refuseCertificate(conn, fmt.Sprintf("the certificate names controller %d, but the hello names controller %d", peer.Node.ID, from.NodeID))
 	}
 	if l.loaded != nil { // removed servers and committed state are known only after the snapshot was loaded
 		select {
@@ -251,6 +261,13 @@ func (l *streamLayer) receive(conn net.Conn) (hello, verdict, error) {
 		return h, malformed, err
 	}
 	return h, a.verdict, nil
+}
+
+// refuseCertificate writes to the audit log why the peer's certificate is refused, and returns the reason as an error.
+func (l *streamLayer) refuseCertificate(conn net.Conn, reason string) error {
+	peer := certs.PeerOf(conn)
+	l.audit.Refused(security.Caller{Principal: peer.Principal, Node: peer.Node, Address: security.AddressOf(conn.RemoteAddr()), Listener: listenerName}, "Raft hello", reason)
+	return errors.New(reason)
 }
 
 // judgeAll checks a hello and returns the answer to it. It changes no state, because any program can send a hello.
@@ -363,7 +380,7 @@ func (l *streamLayer) register(set *connSet, c *trackedConn) bool {
 	l.mu.Lock()
 	if l.isClosed {
 		l.mu.Unlock()
-		c.raw.Close()
+		c.Conn.Close()
 		return false
 	}
 	oldest := set.add(c, acceptedMax)

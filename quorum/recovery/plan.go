@@ -3,7 +3,6 @@ package recovery
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/fsm/snapshot"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/quorum/raftnode"
 )
 
@@ -24,7 +24,7 @@ const termsSkipped = 1000
 type Options struct {
 	Env *env.Env
 	// TLS is the configuration of the RAFT listeners, or nil for plain TCP.
-	TLS *tls.Config
+	TLS *certs.Store
 	// ClusterID is the id of the cluster to which all directories must belong.
 	ClusterID string
 	// Self is the node that continues as the only voter. Its address is the RAFT address to which other controllers

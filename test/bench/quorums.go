@@ -18,6 +18,7 @@ import (
 	"github.com/quorate/quorate/fsm/record"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/quorum"
@@ -85,7 +86,7 @@ func (q *Quorums) entryOfOne(b *testing.B) []byte {
 	b.Helper()
 	id := q.Request.BrokerId
 	decision, err := record.EncodeDecision(&metadatapb.Decision{
-		Cause: &metadatapb.Cause{Name: "AllocateProducerIds", BrokerId: &id, Principal: quorum.PrincipalAnonymous},
+		Cause: &metadatapb.Cause{Name: "AllocateProducerIds", BrokerId: &id, Principal: security.Anonymous},
 		Records: []*metadatapb.Record{{Kind: &metadatapb.Record_ProducerIds{ProducerIds: &metadatapb.ProducerIds{
 			BrokerId: id, BrokerEpoch: q.Request.BrokerEpoch, NextProducerId: 1_000_000,
 		}}}},
@@ -141,11 +142,11 @@ func (q *Quorums) serveBare(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	server := grpc.NewServer(client.ServerOptions(nil)...)
+	server := grpc.NewServer(client.ServerOptions()...)
 	controllerpb.RegisterBrokerApiServer(server, &bareServer{q: q})
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(listener) }()
-	conn, err := grpc.NewClient(client.Target(listener.Addr().String()), client.DialOptions(env.OS("").Network, nil)...)
+	conn, err := grpc.NewClient(client.Target(listener.Addr().String()), client.DialOptions(env.OS("").Network)...)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -80,13 +80,13 @@ func TestHistoryOfAPartition(t *testing.T) {
 	history := sameHistory(o, "orders-0", "requested the preferred leader")
 	next := 0
 	for _, want := range []string{
-		"created: operator ANONYMOUS created the topic", "leader: 3\n", "replicas: [3,1,2]\n", "isr: [3,1,2]\n",
+		"created: operator User:ANONYMOUS created the topic", "leader: 3\n", "replicas: [3,1,2]\n", "isr: [3,1,2]\n",
 		"partition state: NonExistent -> New -> Online\n", "replica 1: NonExistent -> New -> Online\n",
-		"changed: operator ANONYMOUS moved the replicas to [3,1]",
+		"changed: operator User:ANONYMOUS moved the replicas to [3,1]",
 		"the move is complete",
 		"changed: broker 3 refuses connections", "leader: 3 -> 1\n",
 		"changed: leader 1 expanded the ISR: broker 3 caught up",
-		"changed: operator ANONYMOUS requested the preferred leader", "leader: 1 -> 3\n",
+		"changed: operator User:ANONYMOUS requested the preferred leader", "leader: 1 -> 3\n",
 	} {
 		at := strings.Index(history[next:], want)
 		if at < 0 {
@@ -125,7 +125,7 @@ func testDeletedTopic(o operator, history string) {
 	o.does("topic delete orders --wait=data", 0)
 	o.does("metadata history orders-0", 1, "error: UNKNOWN_TOPIC_OR_PARTITION", id)
 	deleted := sameHistory(o, "0 --topic-id "+id, "partition state: Offline -> NonExistent")
-	if !strings.HasPrefix(deleted, strings.TrimSuffix(history, "\n")) || !strings.Contains(deleted, "removed: operator ANONYMOUS deleted the topic") {
+	if !strings.HasPrefix(deleted, strings.TrimSuffix(history, "\n")) || !strings.Contains(deleted, "removed: operator User:ANONYMOUS deleted the topic") {
 		o.t.Errorf("history after the deletion:\n%s", deleted)
 	}
 	o.does("topic create orders --partitions 1 --replication-factor 2", 0)

@@ -88,7 +88,7 @@ func TestOnlyStopSignalsEndANode(t *testing.T) {
 	p := startPiped(t, cluster.Build(t), s.Server()...)
 	p.await(t, "msg=starting")
 	p.signal(t, syscall.SIGHUP)
-	p.await(t, "SIGHUP ignored")
+	p.await(t, "SIGHUP: reading the TLS files again")
 	p.signal(t, syscall.SIGQUIT)
 	p.await(t, "goroutine 1 [")
 	p.output.Close()

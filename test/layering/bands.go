@@ -55,6 +55,7 @@ var bands = []band{
 	{"fsm", 35, quorum},
 	{"alterpartition", 35, brokers},
 	{"broker/recordbatch", 20, brokers},
+	{"internal/security/gate", 32, both},
 	{"internal/client", 30, both},
 	{"internal/reader", 30, both},
 	{"quorum/controller", 20, quorum},

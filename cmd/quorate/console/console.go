@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // FaultsPath is the path for requests that inject faults.
@@ -24,6 +25,8 @@ type Config struct {
 	// Controllers are the GRPC addresses of controllers, in the form host:port.
 	Controllers []string
 	ClusterID   string
+	// TLS is used for the connections to other nodes. Nil means plain text.
+	TLS *certs.Store
 	// Faults answers the requests for FaultsPath. Nil means that the cluster accepts no faults.
 	Faults http.Handler
 	// Location is the time zone of the pages. Nil means the time zone of the process.
@@ -66,7 +69,7 @@ func New(cfg Config) (*Console, error) {
 	}
 	c := &Console{cfg: cfg, mux: http.NewServeMux(), facts: &facts{}}
 	var err error
-	if c.client, err = client.New(client.Config{Network: cfg.Env.Network, Controllers: cfg.Controllers, ClusterID: cfg.ClusterID}); err != nil {
+	if c.client, err = client.New(client.Config{Network: cfg.Env.Network, Controllers: cfg.Controllers, ClusterID: cfg.ClusterID, TLS: cfg.TLS}); err != nil {
 		return nil, err
 	}
 	c.mux.Handle("GET /assets/", assetHandler())

@@ -50,6 +50,9 @@ func (c *Config) needsAuthorization() string {
 			return key + " is set"
 		}
 	}
+	if c.nodesHaveTLS() {
+		return "the GRPC listener accepts the certificates of users"
+	}
 	return ""
 }
 

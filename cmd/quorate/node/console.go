@@ -12,7 +12,7 @@ import (
 // serveWeb serves the HTTP listener until ctx ends: the paths in mux, and the web console at all other paths. The console
 // also forwards requests for faults, if the supervisor accepts them.
 func (o RunOptions) serveWeb(ctx context.Context, id Identity, listener net.Listener, mux *http.ServeMux, tracker *unserved) error {
-	cfg := console.Config{Env: o.Env, NodeID: int(id.NodeID), Controllers: o.Config.bootstrap(), ClusterID: id.ClusterID}
+	cfg := console.Config{Env: o.Env, NodeID: int(id.NodeID), Controllers: o.Config.bootstrap(), ClusterID: id.ClusterID, TLS: o.certificates.nodes}
 	if o.faults != nil {
 		cfg.Faults = o.faults.forward()
 	}

@@ -134,6 +134,9 @@ func (c *Config) take(name, value, source string) (warnings []string, err error)
 	if s.Class == settings.NoEffect {
 		return []string{fmt.Sprintf("%s has no effect: %s", name, s.Why)}, nil
 	}
+	if strings.Contains(value, "-----BEGIN") { // the value would be shown wherever settings are listed
+		return nil, fmt.Errorf("%s contains a key or certificate: write it to a file, and set the path of the file", name)
+	}
 	converted, err := s.Convert(name, value)
 	if err == nil {
 		err = s.Check(converted)

@@ -36,11 +36,20 @@ func (n *exclusiveNetwork) Listen(ctx context.Context, address string) (net.List
 		return nil, err
 	}
 	for _, own := range n.config.Listeners {
-		if Address(own) == address && !image.IsClientListener(own.Name) {
+		if Address(own) == address && !image.IsClientListener(own.Name) && !n.config.acceptsTLS(own.Name) {
 			return protocol.Only(protocol.Protocol(own.Name), l, func(peer net.Addr, speaks protocol.Protocol) { n.warn(own.Name, peer, speaks) }), nil
 		}
 	}
 	return l, nil
+}
+
+// acceptsTLS reports whether the GRPC, RAFT or HTTP listener accepts TLS. Its handshake then checks the first byte.
+func (c *Config) acceptsTLS(listener string) bool {
+	if listener == HTTPListener {
+		protocol, _ := c.Static("http.security.protocol")
+		return protocol == "SSL"
+	}
+	return c.nodesHaveTLS()
 }
 
 func (n *exclusiveNetwork) warn(listener string, peer net.Addr, speaks protocol.Protocol) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/quorum/raftnode"
 	"github.com/quorate/quorate/quorum/recovery"
 )
@@ -87,8 +88,14 @@ func Recover(ctx context.Context, e *env.Env, o RecoverOptions) (r RecoverResult
 		return r, &DirectoryError{err}
 	}
 	listener, _ := o.Config.Advertised(RaftListener)
+	var store *certs.Store // without it, running voters would seem to be silent
+	if o.Config.nodeProtocol() != nodesPlaintext {
+		if store, err = o.Config.openStore(RaftListener, r.Identity.ClusterID, e, nil); err != nil {
+			return r, err
+		}
+	}
 	r.Plan, err = recovery.Prepare(ctx, recovery.Options{
-		Env: e, ClusterID: r.Identity.ClusterID, Directories: directories, Force: o.Force, WithoutOwn: o.WithoutOwn,
+		Env: e, TLS: store, ClusterID: r.Identity.ClusterID, Directories: directories, Force: o.Force, WithoutOwn: o.WithoutOwn,
 		Self: raftnode.Server{ID: own.ID, Address: Address(listener), Voter: true},
 	})
 	if err != nil {

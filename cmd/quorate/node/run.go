@@ -59,7 +59,11 @@ type RunOptions struct {
 	// Exit ends the process immediately. Run calls it if continuing could damage the cluster, or if stopping takes too
 	// long.
 	Exit func(code int)
+	// Reload receives a value when the node must read its TLS files at once. It may be nil.
+	Reload <-chan struct{}
 
+	// certificates holds the certificates of the listeners. Run sets it.
+	certificates *certificates
 	// files are the limits of open files and connections. Run sets them.
 	files descriptors
 	// faults is nil unless the supervisor injects faults. Run sets it.
@@ -94,6 +98,10 @@ func Run(ctx context.Context, o RunOptions) (err error) {
 	if err != nil {
 		return &DirectoryError{err}
 	}
+	if o.certificates, err = openCertificates(o.Config, id.ClusterID, o.Env, o.Logger, o.Reload); err != nil {
+		return err
+	}
+	defer o.certificates.close()
 	lock, err := AcquireLock(o.Env, o.Config.DataDir)
 	if err != nil {
 		return &DirectoryError{err}
@@ -177,7 +185,7 @@ func (o RunOptions) serve(ctx context.Context, id Identity) error {
 		Name: "quorate_build_info", Help: "Always 1. The label contains the version of the program.", ConstLabels: prometheus.Labels{"version": o.Version},
 	})
 	build.Set(1)
-	registry.MustRegister(build)
+	registry.MustRegister(build, o.certificates)
 	for _, s := range services {
 		if err := s.Register(registry); err != nil {
 			return fmt.Errorf("register metrics: %w", err)

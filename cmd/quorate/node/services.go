@@ -23,6 +23,7 @@ func (o RunOptions) services(id Identity) ([]service, error) {
 		cfg := o.Config.broker(id, directory)
 		cfg.Kafka.LogLevel = o.LogLevel
 		cfg.Authorizer, cfg.Audit = o.authorizer, o.audit
+		cfg.TLS = o.certificates.nodes
 		cfg.Attached = o.Config.Has(Controller)
 		cfg.Kafka.ConnectionsMax = o.files.kafka
 		cfg.Kafka.ConnectionsPerAddressMax = min(o.files.kafka, int(o.Config.Values().Int("max.connections.per.ip")))
@@ -38,6 +39,7 @@ func (o RunOptions) services(id Identity) ([]service, error) {
 		cfg.Env, cfg.Logger, cfg.Fatal = o.Env, o.Logger, o.fatal
 		cfg.GRPCConnectionsMax = o.files.grpc
 		cfg.Authorizer, cfg.Audit = o.authorizer, o.audit
+		cfg.TLS, cfg.RaftTLS = o.certificates.nodes, o.certificates.raft
 		cfg.RaftBegun, cfg.BeginRaft = id.RaftBegun, func() error { return beginRaft(o.Env.FS, o.Config.DataDir) }
 		if o.faults != nil {
 			cfg.StoreFault = o.faults.storeFault

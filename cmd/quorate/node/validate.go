@@ -18,6 +18,9 @@ func (c *Config) validate() error {
 	if err := c.validateListeners(); err != nil {
 		return err
 	}
+	if err := c.checkNodeProtocol(); err != nil {
+		return err
+	}
 	if err := c.checkListenerSettings(); err != nil {
 		return err
 	}

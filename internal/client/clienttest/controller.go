@@ -73,7 +73,7 @@ func Start(t testing.TB, h Handlers) *Controller {
 		t.Fatal(err)
 	}
 	c := &Controller{Address: listener.Addr().String(), handlers: h, status: &controllerpb.NodeStatusResponse{State: "follower"}}
-	server := grpc.NewServer(client.ServerOptions(nil)...)
+	server := grpc.NewServer(client.ServerOptions()...)
 	controllerpb.RegisterReaderApiServer(server, c)
 	controllerpb.RegisterOperatorApiServer(server, c)
 	controllerpb.RegisterBrokerApiServer(server, c)

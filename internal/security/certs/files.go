@@ -9,13 +9,11 @@ import (
 	"fmt"
 
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/settings"
 )
 
 // fileBytesMax limits the size of each file. A revocation list of this size has about 300,000 entries.
 const fileBytesMax = 16 << 20
-
-// Conversion is the advice for a keystore or truststore in one of Java's formats.
-const Conversion = "convert PKCS12 with openssl pkcs12 -in FILE.p12 -nodes -out FILE.pem, and JKS first with keytool -importkeystore"
 
 // readFile returns the content of a file, or nil for the empty path. If private is set, users other than the owner and
 // the group must have no access to the file.
@@ -61,7 +59,7 @@ func parseBlocks[T any](data []byte, kind string, parse func([]byte) (T, error))
 // ParseCertificates returns the certificates in a PEM file, at least one. It ignores keys.
 func ParseCertificates(data []byte) ([]*x509.Certificate, error) {
 	if len(data) > 0 && (data[0] == 0x30 || data[0] == 0xfe) { // an ASN.1 sequence, or the magic number of JKS
-		return nil, errors.New("it is not a PEM file: " + Conversion)
+		return nil, errors.New("it is not a PEM file: " + settings.ConvertToPEM)
 	}
 	return parseBlocks(data, "CERTIFICATE", x509.ParseCertificate)
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/quorate/quorate/internal/env"
@@ -122,6 +123,9 @@ func (n network) Dial(ctx context.Context, address string) (net.Conn, error) {
 		return n.to.check(c.peer.Node)
 	}
 	secured, err := withinTimeout(ctx, raw, func() (net.Conn, error) { return c.handshake(tls.Client(raw, config)) })
+	if _, foreign := errors.AsType[tls.RecordHeaderError](err); foreign || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		err = fmt.Errorf("%w: check whether the listener uses TLS", err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrHandshake, err)
 	}

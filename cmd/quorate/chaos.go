@@ -40,11 +40,11 @@ func (a *app) chaosCommand() *cobra.Command {
 		Long: "Inject random faults into a cluster that runs on this machine with quorate dev --faults. Faults occur in rounds. After\n" +
 			"each round, all faults end, and the cluster must recover. The output shows each fault and the reactions of the cluster.\n\n" +
 			"Without a COMMAND, producers, consumers and transactions use the cluster meanwhile. They check that no acknowledged\n" +
-			"record is lost. Exit code 1: a guarantee was broken.\n" +
+			"record is lost, and that the nodes leak no goroutines, file handles or memory. Exit code 1: a guarantee was broken.\n" +
 			"With a COMMAND, faults occur until it ends, and quorate chaos exits with its exit code. The command finds the cluster in\n" +
 			"KAFKA_BOOTSTRAP_SERVERS and QUORATE_CONTROLLERS.\n\n" +
-			"The same --seed repeats the faults, but not the exact timing inside the cluster. At most one broker loses its data in a\n" +
-			"round, so topics need at least 2 replicas, or --faults without wipe.",
+			"The same --seed repeats the faults, but not the exact timing inside the cluster. At most one node loses its data in a\n" +
+			"round, so topics need at least 2 replicas, or --faults without wipe, cut-tail and flip-byte.",
 		Example: "  quorate chaos --for 10m\n  quorate chaos --seed 7 --faults kill,pause -- ./my-consumer-test",
 		Args: func(c *cobra.Command, args []string) error {
 			if c.ArgsLenAtDash() != 0 {
@@ -55,11 +55,11 @@ func (a *app) chaosCommand() *cobra.Command {
 	}
 	c.Flags().Uint64Var(&o.seed, "seed", 0, "selects the faults (default: random)")
 	c.Flags().DurationVar(&o.limit, "for", 0, "no round begins after this time (default: 1m, or until COMMAND ends)")
-	c.Flags().StringSliceVar(&o.kinds, "faults", nil, "kinds of faults: "+joinKinds(chaos.Kinds, ", ")+" (default: all)")
+	c.Flags().StringSliceVar(&o.kinds, "faults", nil, "kinds of faults: "+joinKinds(chaos.ProcessKinds, ", ")+" (default: all)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		for _, kind := range o.kinds {
-			if !slices.Contains(chaos.Kinds, chaos.Kind(kind)) {
-				return fmt.Errorf("--faults contains %q; use %s", kind, joinKinds(chaos.Kinds, ", "))
+			if !slices.Contains(chaos.ProcessKinds, chaos.Kind(kind)) {
+				return fmt.Errorf("--faults contains %q; use %s", kind, joinKinds(chaos.ProcessKinds, ", "))
 			}
 		}
 		if c.Flags().Changed("for") && o.limit <= 0 {
@@ -130,12 +130,15 @@ func (a *app) chaos(ctx context.Context, o chaosOptions) error {
 	}
 	fmt.Fprintf(out, "seed %d; the same faults again: %s\n", o.seed, o.line(a))
 	test := chaos.Test{
-		Cluster: faults, For: o.limit, Load: len(o.command) == 0, RecoveryMax: chaosRecoveryMax,
-		Schedule: chaos.Schedule{Seed: o.seed, Nodes: nodes},
+		Cluster: faults, Usage: faults.Usage, For: o.limit, Load: len(o.command) == 0, RecoveryMax: chaosRecoveryMax,
+		Schedule: chaos.Schedule{Seed: o.seed, Nodes: nodes, ReplacesControllers: true},
 		Progress: func(r chaos.RoundReport) { _, _ = r.WriteTo(out) },
 	}
 	for _, kind := range o.kinds {
 		test.Schedule.Kinds = append(test.Schedule.Kinds, chaos.Kind(kind))
+	}
+	if len(o.kinds) == 0 {
+		test.Schedule.Kinds = chaos.ProcessKinds
 	}
 	if test.Load {
 		test.Schedule.Roles = chaos.LoadRoles
@@ -144,9 +147,7 @@ func (a *app) chaos(ctx context.Context, o chaosOptions) error {
 	if a.json() {
 		a.printChaosJSON(o, report, broken)
 	} else {
-		if test.Load {
-			fmt.Fprintf(out, "%d rounds, %d records acknowledged\n", len(report.Rounds), report.Acknowledged)
-		}
+		fmt.Fprint(out, report)
 		if broken != nil {
 			a.printError(&failure{code: codeUnknown, message: broken.Error(), exit: exitRefused})
 		}
@@ -215,7 +216,8 @@ func (a *app) printChaosJSON(o chaosOptions, report chaos.Report, broken error) 
 		}
 		rounds = append(rounds, object{
 			{"round", r.Round}, {"begunMs", r.Begun.UnixMilli()}, {"recoveredMs", r.Ended.UnixMilli()},
-			{"longestPauseMs", r.LongestPause.Milliseconds()}, {"faults", faults}, {"changes", changes},
+			{"longestPauseMs", r.LongestPause.Milliseconds()}, {"groupPauseMs", r.GroupPause.Milliseconds()},
+			{"pipelinePauseMs", r.PipelinePause.Milliseconds()}, {"faults", faults}, {"changes", changes},
 		})
 	}
 	out := object{{"seed", o.seed}, {"command", o.line(a)}, {"rounds", rounds}, {"acknowledged", report.Acknowledged}}

@@ -16,8 +16,10 @@ import (
 
 // Parts of the help texts of the commands that inject faults.
 const (
-	faultNodes = "NODE is the id of a node, active (the active controller), leader:TOPIC-PARTITION, follower:TOPIC-PARTITION or\n" +
-		"coordinator:GROUP. The cluster must run on this machine with quorate dev --faults."
+	faultNodes = "NODE is the id of a node, active (the active controller), leader:TOPIC-PARTITION, follower:TOPIC-PARTITION,\n" +
+		"coordinator:GROUP or transaction:ID (its coordinator). The cluster must run on this machine with quorate dev --faults."
+	faultFiles = "PATTERN selects files in the data directory by their names. Of each partition, only the newest segment is damaged. The\n" +
+		"log of the node lists the changes. If the node refuses to start, replace its data with quorate fault wipe."
 	faultPeers = "PEER is named in the same way, or it is clients (all Kafka clients). Without it, the command affects the connections\n" +
 		"to all other nodes and to clients."
 )
@@ -28,6 +30,7 @@ type faultKind struct {
 	verb, short string
 	link        bool // the fault concerns connections, so the command takes a peer
 	timed       bool // the command takes a duration
+	files       bool // the command takes a pattern of file names
 }
 
 var faultKinds = []faultKind{
@@ -36,6 +39,8 @@ var faultKinds = []faultKind{
 	{kind: chaos.Resume, verb: "resumed", short: "Continue a paused node"},
 	{kind: chaos.Restart, verb: "restarted", short: "Start a node again; a running node is killed first"},
 	{kind: chaos.Wipe, verb: "wiped", short: "Kill a node, delete its data, and start it with an empty directory"},
+	{kind: chaos.CutTail, verb: "truncated files of", short: "Kill a node, remove the ends of its files, and start it again", files: true},
+	{kind: chaos.FlipByte, verb: "damaged files of", short: "Kill a node, change one byte in each of its files, and start it again", files: true},
 	{kind: chaos.Cut, verb: "stopped data", short: "Stop the delivery of data between two nodes; connections stay open", link: true},
 	{kind: chaos.Delay, verb: "delayed data", short: "Delay all data between two nodes", link: true, timed: true},
 	{kind: chaos.Drop, verb: "dropped connections", short: "Close connections between two nodes again and again, in the middle of messages", link: true},
@@ -82,12 +87,16 @@ func (a *app) faultInjectCommand(k faultKind) *cobra.Command {
 		takes, most = takes+" [PEER]", most+1
 		examples, long = []string{"2 3", "active", "leader:orders-0 clients"}, long+"\n\n"+faultPeers
 	}
-	duration := ""
+	value := "" // the last argument in the examples
+	if k.files {
+		takes, least, most, value = takes+" PATTERN", least+1, most+1, " '*.log'"
+		long += "\n\n" + faultFiles
+	}
 	if k.timed {
-		takes, least, most, duration = takes+" DURATION", least+1, most+1, " 100ms"
+		takes, least, most, value = takes+" DURATION", least+1, most+1, " 100ms"
 	}
 	for i, names := range examples {
-		examples[i] = "  quorate fault " + string(k.kind) + " " + names + duration
+		examples[i] = "  quorate fault " + string(k.kind) + " " + names + value
 	}
 	c := &cobra.Command{Use: string(k.kind) + takes, Short: k.short, Long: long, Args: cobra.RangeArgs(least, most), Example: strings.Join(examples, "\n")}
 	_, lasts := chaos.Fault{Kind: k.kind}.Undo()
@@ -107,6 +116,9 @@ func (a *app) faultInjectCommand(k faultKind) *cobra.Command {
 				return fmt.Errorf("DURATION is %q; it must be %s", last, kindOf("duration"))
 			}
 			names = args[:len(args)-1]
+		}
+		if k.files {
+			f.Files, names = args[1], args[:1]
 		}
 		if f.Node = names[0]; len(names) > 1 {
 			f.Peer = names[1]
@@ -273,7 +285,7 @@ func (a *app) faultCommandLine(f chaos.Fault) string {
 
 func faultJSON(f chaos.Fault) object {
 	o := object{{"kind", string(f.Kind)}}
-	for _, part := range []field{{"node", f.Node}, {"peer", f.Peer}} {
+	for _, part := range []field{{"node", f.Node}, {"peer", f.Peer}, {"files", f.Files}} {
 		if part.value != "" {
 			o = append(o, part)
 		}

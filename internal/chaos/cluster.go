@@ -41,4 +41,6 @@ type Node struct {
 	Controller bool  `json:"controller"`
 	Broker     bool  `json:"broker"`
 	State      State `json:"state"`
+	// Crashed is set if the process has ended with a panic or a fatal error of the Go runtime.
+	Crashed bool `json:"crashed,omitempty"`
 }

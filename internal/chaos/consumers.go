@@ -35,6 +35,7 @@ type Consumers struct {
 	cancel       context.CancelFunc
 	done         sync.WaitGroup
 	seed         maphash.Seed
+	commits      commits
 
 	mu         sync.Mutex
 	partitions map[int32]*consumed
@@ -171,6 +172,7 @@ func (c *Consumers) commit(client *kgo.Client, fetches kgo.Fetches) {
 		c.last = err
 		return
 	}
+	c.commits.add(fetches)
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
 		if n := len(f.Records); n > 0 {
 			p := c.partition(f.Partition)

@@ -1,6 +1,12 @@
 package chaos
 
-import "time"
+import (
+	"errors"
+	"time"
+)
+
+// ErrNoFiles is wrapped by the error for a fault whose pattern of files matches nothing. The node is then unchanged.
+var ErrNoFiles = errors.New("no file matches")
 
 // Kind is the kind of a fault.
 type Kind string
@@ -13,6 +19,10 @@ const (
 	Restart Kind = "restart"
 	// Wipe kills a node and removes its data. The node starts again with an empty, newly formatted directory.
 	Wipe Kind = "wipe"
+	// CutTail kills a node, removes the ends of its files, and starts it again. Only clusters of processes support it.
+	CutTail Kind = "cut-tail"
+	// FlipByte is like CutTail, but inverts one byte of each file.
+	FlipByte Kind = "flip-byte"
 	// Pause stops a node without ending it. Its connections stay open.
 	Pause Kind = "pause"
 	// Resume continues a paused node.
@@ -52,6 +62,8 @@ type Fault struct {
 	OneWay bool `json:"oneWay,omitempty"`
 	// Delay is the duration for the kinds Delay, SlowDisk and Clock. For Clock it may be negative.
 	Delay time.Duration `json:"delay,omitempty"`
+	// Files is the pattern of the file names for CutTail and FlipByte, for example *.log.
+	Files string `json:"files,omitempty"`
 }
 
 // Undo returns the fault that ends f. ok is false if f has no effect that could be ended.

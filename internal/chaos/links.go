@@ -28,22 +28,28 @@ func (s Schedule) drawLinks(draw *rand.Rand, e Event) []Event {
 		}
 	}
 	peers := append(controllers[:len(controllers):len(controllers)], brokers...)
+	side := "broker"
+	if s.isController(e.Fault.Node) {
+		side = "controller"
+	}
 	switch pattern := draw.IntN(7); {
 	case len(peers) == 0 || pattern == 0:
-		return []Event{with(Everyone)}
+		return shaped(side+" and everyone", with(Everyone))
 	case pattern == 1 && len(controllers) > 0:
-		return controllers
+		return shaped(side+" and all controllers", controllers...)
 	case pattern == 2 && len(brokers) > 0:
-		return brokers
+		return shaped(side+" and all brokers", brokers...)
 	case pattern == 3 && len(controllers) > 1:
 		var apart []Event
-		for i, a := range controllers {
-			for _, b := range controllers[i+1:] {
-				b.Fault.Node = a.Fault.Peer
-				apart = append(apart, b)
+		for i, a := range s.Nodes {
+			for _, b := range s.Nodes[i+1:] {
+				if a.Controller && b.Controller {
+					e.Fault.Node = strconv.Itoa(a.ID)
+					apart = append(apart, with(strconv.Itoa(b.ID)))
+				}
 			}
 		}
-		return apart
+		return shaped("controllers apart", apart...)
 	case pattern == 4:
 		one := peers[draw.IntN(len(peers))]
 		one.For = max(one.For/(2*flaps), 100*time.Millisecond)
@@ -52,10 +58,20 @@ func (s Schedule) drawLinks(draw *rand.Rand, e Event) []Event {
 			repeated = append(repeated, one)
 			one.At += 2 * one.For
 		}
-		return repeated
+		return shaped("flapping", repeated...)
 	default:
 		one := peers[draw.IntN(len(peers))]
-		one.Fault.OneWay = draw.IntN(2) == 0
-		return []Event{one}
+		if one.Fault.OneWay = draw.IntN(2) == 0; one.Fault.OneWay {
+			return shaped("one way", one)
+		}
+		return shaped("two ways", one)
 	}
+}
+
+// shaped sets the shape of the events and returns them.
+func shaped(shape string, events ...Event) []Event {
+	for i := range events {
+		events[i].Shape = shape
+	}
+	return events
 }

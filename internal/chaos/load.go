@@ -16,8 +16,18 @@ const (
 	consumerGroup = "chaos-readers"
 )
 
+const (
+	// loadPartitions is the number of partitions of each topic.
+	loadPartitions = 3
+	// loadPause is the pause between two records of a producer.
+	loadPause = 100 * time.Millisecond
+)
+
 // LoadRoles contains the names of roles in the topics and groups of the load, for [Schedule.Roles].
-var LoadRoles = []string{"leader:" + recordsTopic + "-0", "follower:" + recordsTopic + "-0", "leader:" + copiesTopic + "-0", "coordinator:" + consumerGroup}
+var LoadRoles = []string{
+	"leader:" + recordsTopic + "-0", "follower:" + recordsTopic + "-0", "leader:" + copiesTopic + "-0",
+	"coordinator:" + consumerGroup, "coordinator:" + pipelineGroup(recordsTopic), "transaction:" + transactionalID(recordsTopic, copiesTopic, 0),
+}
 
 // load contains all clients of a test.
 type load struct {
@@ -46,7 +56,7 @@ func startLoad(ctx context.Context, c Cluster, seed uint64) (*load, error) {
 	}
 	l.consumers = StartConsumers(l.access, recordsTopic, consumerGroup, 2)
 	l.pipeline = StartPipeline(l.access, recordsTopic, copiesTopic, 2)
-	l.producers, err = StartProducers(l.access, recordsTopic, ProducerOptions{Idempotent: 2, Plain: 1, Pause: 5 * time.Millisecond})
+	l.producers, err = StartProducers(l.access, recordsTopic, ProducerOptions{Idempotent: 2, Plain: 1, Pause: loadPause})
 	if err == nil {
 		l.admins, err = StartAdmins(l.access, 2, seed)
 	}
@@ -71,7 +81,7 @@ func (l *load) createTopics(ctx context.Context, nodes []Node) error {
 	}
 	defer c.Close()
 	needed := fmt.Sprint(min(2, brokers))
-	created, err := kadm.NewClient(c).CreateTopics(ctx, 3, int16(min(3, brokers)), map[string]*string{"min.insync.replicas": &needed}, recordsTopic, copiesTopic)
+	created, err := kadm.NewClient(c).CreateTopics(ctx, loadPartitions, int16(min(3, brokers)), map[string]*string{"min.insync.replicas": &needed}, recordsTopic, copiesTopic)
 	return errors.Join(err, created.Error())
 }
 
@@ -93,6 +103,19 @@ func (l *load) removeTopics(ctx context.Context) error {
 // check checks the records that were acknowledged since the offsets in from, and what the clients have observed.
 func (l *load) check(ctx context.Context, from map[int32]int64) error {
 	return errors.Join(l.access.CheckReplicas(ctx, recordsTopic, l.producers.Acks(), from), l.consumers.Err())
+}
+
+// groupPauses waits until both groups have committed offsets of every partition. It returns their longest pauses since the
+// time from.
+func (l *load) groupPauses(ctx context.Context, from time.Time) (consumers, pipeline time.Duration, err error) {
+	now := time.Now()
+	if consumers, err = l.consumers.commits.longestPause(ctx, loadPartitions, from, now); err != nil {
+		return 0, 0, fmt.Errorf("the group %s is stuck: %w", consumerGroup, err)
+	}
+	if pipeline, err = l.pipeline.commits.longestPause(ctx, loadPartitions, from, now); err != nil {
+		return 0, 0, fmt.Errorf("the group %s is stuck: %w", pipelineGroup(recordsTopic), err)
+	}
+	return consumers, pipeline, nil
 }
 
 // finish stops all clients and checks everything that they have observed.

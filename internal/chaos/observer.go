@@ -68,6 +68,27 @@ func (o *Observer) Err() error {
 	return o.broken.err("violations in the metadata log")
 }
 
+// catchUp waits until the observer has checked all records that are committed now.
+func (o *Observer) catchUp(ctx context.Context) error {
+	c, err := o.access.controllers()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	listed, err := controllerpb.NewReaderApiClient(c).ListBrokers(ctx, &controllerpb.ListBrokersRequest{})
+	if err != nil {
+		return err
+	}
+	return poll(ctx, func(context.Context) error {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		if at := int64(o.image.Offset()); at < listed.GetMetadataOffset() {
+			return fmt.Errorf("the observer is at metadata offset %d of %d", at, listed.GetMetadataOffset())
+		}
+		return nil
+	})
+}
+
 // String returns a summary of what the observer has received.
 func (o *Observer) String() string {
 	o.mu.Lock()

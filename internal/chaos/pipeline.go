@@ -20,6 +20,7 @@ type Pipeline struct {
 	from, to string
 	cancel   context.CancelFunc
 	done     sync.WaitGroup
+	commits  commits
 
 	mu   sync.Mutex
 	last error // last error of a member, for the text of a failure
@@ -31,6 +32,11 @@ func place(partition int32, offset int64) string { return fmt.Sprintf("%d/%d", p
 // pipelineGroup returns the consumer group of the pipeline that reads a topic.
 func pipelineGroup(from string) string { return "pipeline-" + from }
 
+// transactionalID returns the transactional id of a member of a pipeline.
+func transactionalID(from, to string, member int) string {
+	return fmt.Sprintf("%s-%s-%d", from, to, member)
+}
+
 // StartPipeline starts the members of the consumer group.
 func StartPipeline(a Access, from, to string, members int) *Pipeline {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -38,7 +44,7 @@ func StartPipeline(a Access, from, to string, members int) *Pipeline {
 	for i := range members {
 		p.done.Go(func() {
 			for ctx.Err() == nil {
-				p.note(p.member(ctx, fmt.Sprintf("%s-%s-%d", from, to, i)))
+				p.note(p.member(ctx, transactionalID(from, to, i)))
 			}
 		})
 	}
@@ -87,8 +93,12 @@ func (p *Pipeline) member(ctx context.Context, id string) error {
 		fetches.EachRecord(func(r *kgo.Record) {
 			s.Produce(context.Background(), &kgo.Record{Topic: p.to, Key: []byte(place(r.Partition, r.Offset)), Value: r.Value}, nil)
 		})
-		if _, err := s.End(context.Background(), kgo.TryCommit); err != nil {
+		committed, err := s.End(context.Background(), kgo.TryCommit)
+		if err != nil {
 			return err
+		}
+		if committed {
+			p.commits.add(fetches)
 		}
 	}
 	return nil

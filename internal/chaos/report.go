@@ -16,6 +16,34 @@ type Report struct {
 	Rounds []RoundReport
 	// Acknowledged is the number of records that the load has written.
 	Acknowledged int
+	// Level contains the resources of the nodes under load, before the first fault.
+	Level Level
+}
+
+// String returns a summary of all rounds, in several lines.
+func (r Report) String() string {
+	tally := Tally{}
+	var group, pipeline []time.Duration
+	var last Level
+	for _, round := range r.Rounds {
+		tally.Add(round.Faults)
+		if round.Level != (Level{}) {
+			group, pipeline, last = append(group, round.GroupPause), append(pipeline, round.PipelinePause), round.Level
+		}
+	}
+	if len(group) == 0 {
+		return fmt.Sprintf("%v%d rounds\n", tally, len(r.Rounds))
+	}
+	return tally.String() +
+		fmt.Sprintf("pause of commits after the last fault: consumers %s; transactions %s\n", spread(group), spread(pipeline)) +
+		fmt.Sprintf("before the faults: %v\nafter the faults:  %v\n", r.Level, last) +
+		fmt.Sprintf("%d rounds, %d records acknowledged\n", len(r.Rounds), r.Acknowledged)
+}
+
+// spread sorts the durations, and returns their median and maximum as text.
+func spread(d []time.Duration) string {
+	slices.Sort(d)
+	return fmt.Sprintf("median %.1fs, longest %.1fs", d[len(d)/2].Seconds(), d[len(d)-1].Seconds())
 }
 
 // RoundReport contains the faults of a round and the reactions of the cluster.
@@ -26,6 +54,20 @@ type RoundReport struct {
 	Changes      []Change
 	// LongestPause is the longest time without an acknowledged record. It is 0 without load.
 	LongestPause time.Duration
+	// GroupPause and PipelinePause are the longest times after the last fault in which the consumers and the pipeline
+	// committed no offset of one partition, see [GroupPauseMax]. They are 0 without load.
+	GroupPause, PipelinePause time.Duration
+	// Level contains the resources of the nodes after the round. It is set if all checks of the load have passed.
+	Level Level
+}
+
+// lastFault returns the last time at which a fault began or ended.
+func (r RoundReport) lastFault() time.Time {
+	times := []time.Time{r.Begun}
+	for _, f := range r.Faults {
+		times = append(times, f.Begun, f.Ended)
+	}
+	return slices.MaxFunc(times, time.Time.Compare)
 }
 
 // WriteTo writes the report as text, with one line for each fault and each reaction.
@@ -36,6 +78,9 @@ func (r RoundReport) WriteTo(w io.Writer) (int64, error) {
 	}
 	var lines []line
 	for _, f := range r.Faults {
+		if f.Skipped == "" && f.Begun.IsZero() {
+			continue // the round has ended early
+		}
 		if f.Skipped != "" {
 			lines = append(lines, line{r.Begun.Add(f.At), fmt.Sprintf("skipped  %v: %s", f.Fault, f.Skipped)})
 			continue
@@ -50,13 +95,17 @@ func (r RoundReport) WriteTo(w io.Writer) (int64, error) {
 	}
 	slices.SortStableFunc(lines, func(a, b line) int { return a.at.Compare(b.at) })
 	var b strings.Builder
-	fmt.Fprintf(&b, "round %d\n", r.Round)
+	fmt.Fprintf(&b, "round %d at %s\n", r.Round, r.Begun.Format("15:04:05.000"))
 	for _, l := range lines {
 		fmt.Fprintf(&b, "%8.3fs  %s\n", l.at.Sub(r.Begun).Seconds(), l.text)
 	}
 	fmt.Fprintf(&b, "%8.3fs  recovered", r.Ended.Sub(r.Begun).Seconds())
 	if r.LongestPause > 0 {
 		fmt.Fprintf(&b, "; longest pause of writes %v", r.LongestPause.Round(time.Millisecond))
+	}
+	if r.Level != (Level{}) {
+		fmt.Fprintf(&b, "\n%11spause of commits after the last fault: consumers %.1fs, transactions %.1fs", "", r.GroupPause.Seconds(), r.PipelinePause.Seconds())
+		fmt.Fprintf(&b, "\n%11s%v", "", r.Level)
 	}
 	b.WriteByte('\n')
 	n, err := io.WriteString(w, b.String())

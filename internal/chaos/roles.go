@@ -20,6 +20,7 @@ const active = "active"
 //   - leader:TOPIC-PARTITION: the leader of a partition
 //   - follower:TOPIC-PARTITION: an in-sync replica of a partition that is not its leader
 //   - coordinator:GROUP: the coordinator of a consumer group
+//   - transaction:ID: the coordinator of a transactional id
 //
 // Resolve returns other names unchanged.
 func Resolve(ctx context.Context, a Access, name string) (string, error) {
@@ -33,13 +34,17 @@ func Resolve(ctx context.Context, a Access, name string) (string, error) {
 		defer c.Close()
 		now, err := c.Active(ctx)
 		return strconv.Itoa(int(now.ID)), err
-	case role == "coordinator" && of != "":
+	case (role == "coordinator" || role == "transaction") && of != "":
 		c, err := a.Client()
 		if err != nil {
 			return "", err
 		}
 		defer c.Close()
-		found := kadm.NewClient(c).FindGroupCoordinators(ctx, of)[of]
+		find := kadm.NewClient(c).FindGroupCoordinators
+		if role == "transaction" {
+			find = kadm.NewClient(c).FindTxnCoordinators
+		}
+		found := find(ctx, of)[of]
 		return strconv.Itoa(int(found.NodeID)), found.Err
 	case role == "leader" || role == "follower":
 		p, err := a.partition(ctx, of)

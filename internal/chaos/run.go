@@ -65,7 +65,7 @@ func (r Round) Run(ctx context.Context, c Cluster, limit time.Duration) ([]Injec
 		err = errors.Join(err, fmt.Errorf("end all faults: %w", e))
 	}
 	if err == nil && ctx.Err() == nil {
-		err = AwaitRecovery(wait, c)
+		err = run.awaitRecovery(wait)
 	}
 	injected := make([]Injected, len(run.injected))
 	for n, i := range run.injected {
@@ -80,6 +80,7 @@ type round struct {
 	begun    time.Time
 	injected []*Injected
 	busy     map[string]bool // processes, disks and connections that have a fault
+	damaged  string          // id of the node whose files were damaged
 }
 
 func (r *round) begin(ctx context.Context, i *Injected) error {
@@ -100,9 +101,15 @@ func (r *round) begin(ctx context.Context, i *Injected) error {
 	}
 	if err != nil {
 		i.Skipped = err.Error()
+		if errors.Is(err, ErrNoFiles) {
+			return nil
+		}
 		return fmt.Errorf("%v: %w", f, err)
 	}
 	_, lasts := f.Undo()
+	if f.Files != "" {
+		r.damaged, lasts = f.Node, true // the node may refuse to start
+	}
 	r.busy[f.target()] = lasts
 	return nil
 }
@@ -125,6 +132,9 @@ func (r *round) end(ctx context.Context, i *Injected) error {
 
 // restartEnded starts a node that has ended because of a fault.
 func (r *round) restartEnded(ctx context.Context, f Fault) error {
+	if err := r.checkProcesses(ctx); err != nil {
+		return err
+	}
 	nodes, err := r.cluster.Nodes(ctx)
 	if slices.ContainsFunc(nodes, func(n Node) bool { return strconv.Itoa(n.ID) == f.Node && n.State == Ended }) {
 		err = r.cluster.Inject(ctx, Fault{Kind: Restart, Node: f.Node})
@@ -133,11 +143,13 @@ func (r *round) restartEnded(ctx context.Context, f Fault) error {
 	return err
 }
 
-// checkProcesses returns an error if a node has ended that was not killed.
+// checkProcesses returns an error if a node has crashed, or has ended although no fault permits it.
 func (r *round) checkProcesses(ctx context.Context) error {
 	nodes, err := r.cluster.Nodes(ctx)
 	for _, n := range nodes {
-		if n.State == Ended && !r.busy[Fault{Kind: Kill, Node: strconv.Itoa(n.ID)}.target()] {
+		if n.Crashed {
+			err = errors.Join(err, fmt.Errorf("node %d has crashed; see its log", n.ID))
+		} else if n.State == Ended && !r.busy[Fault{Kind: Kill, Node: strconv.Itoa(n.ID)}.target()] {
 			err = errors.Join(err, fmt.Errorf("node %d has ended, but was not killed; see its log", n.ID))
 		}
 	}

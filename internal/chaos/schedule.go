@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -30,6 +31,8 @@ type Event struct {
 	For time.Duration
 	// Fault may have the name of a role instead of a node's id, see [Resolve].
 	Fault Fault
+	// Shape describes what the fault affects, for a [Tally]. Examples are "leader" and "controllers apart".
+	Shape string `json:",omitempty"`
 }
 
 // Round is a part of a schedule, in the order of the times. It starts and ends with complete ISRs.
@@ -45,14 +48,19 @@ type Schedule struct {
 	Roles []string
 	// KillLosesData is set if a killed broker may lose records that it has acknowledged, as after a loss of power.
 	KillLosesData bool
+	// ReplacesControllers is set if the cluster can replace a controller that has lost its data.
+	ReplacesControllers bool
 }
 
 // Kinds contains the kinds of faults that every cluster supports.
 var Kinds = []Kind{Kill, Restart, Pause, Wipe, Cut, Delay, Drop, SlowDisk, FullDisk}
 
+// ProcessKinds contains the kinds of faults that a cluster of processes supports.
+var ProcessKinds = slices.Concat(Kinds, []Kind{CutTail, FlipByte})
+
 // Round returns the round with this number. It obeys these rules:
 //   - A majority of the controllers has no fault at any time. Some rounds are exempt from this rule.
-//   - At most one broker loses data. This is the first fault of the round, because the ISRs are complete then.
+//   - At most one node loses data. This is the first fault of the round, because the ISRs are complete then.
 //
 // The round is empty if these rules permit no fault of the given kinds.
 func (s Schedule) Round(n int) Round {
@@ -79,7 +87,11 @@ func (s Schedule) permits(r Round, outage bool) bool {
 		}
 	}
 	for i, e := range r {
-		if s.destroys(e.Fault) && (i > 0 || s.isController(e.Fault.Node) || len(s.Nodes)-controllers < 2) {
+		replaceable := len(s.Nodes)-controllers >= 2
+		if s.isController(e.Fault.Node) {
+			replaceable = s.ReplacesControllers && controllers >= 3
+		}
+		if s.destroys(e.Fault) && (i > 0 || !replaceable) {
 			return false
 		}
 		// The number of controllers with faults can only grow when a fault begins.
@@ -96,9 +108,9 @@ func (s Schedule) permits(r Round, outage bool) bool {
 	return true
 }
 
-// destroys reports whether a fault can remove acknowledged records from a broker.
+// destroys reports whether a fault can remove acknowledged records from a node.
 func (s Schedule) destroys(f Fault) bool {
-	return f.Kind == Wipe || s.KillLosesData && (f.Kind == Kill || f.Kind == Restart) && !s.isController(f.Node)
+	return f.Kind == Wipe || f.Files != "" || s.KillLosesData && (f.Kind == Kill || f.Kind == Restart) && !s.isController(f.Node)
 }
 
 // affectedController returns the controller that other controllers may not reach during a fault, or "".
@@ -121,7 +133,11 @@ func (s Schedule) draw(draw *rand.Rand) []Event {
 	}
 	f := Fault{Kind: kinds[draw.IntN(len(kinds))], Node: s.drawNode(draw)}
 	e := Event{At: between(draw, time.Millisecond, beginMax), For: between(draw, faultMin, faultMax)}
+	e.Shape = s.role(f.Node)
 	switch f.Kind {
+	case CutTail, FlipByte:
+		f.Files = s.drawFiles(draw, f.Node)
+		e.For, e.Shape = 0, f.Files
 	case Restart, Wipe:
 		e.For = 0
 	case SlowDisk:
@@ -138,6 +154,17 @@ func (s Schedule) draw(draw *rand.Rand) []Event {
 		return s.drawLinks(draw, e)
 	}
 	return []Event{e}
+}
+
+// role returns the role in the name of a node, for example "leader". For an id it returns "broker" or "controller".
+func (s Schedule) role(name string) string {
+	if role, _, ok := strings.Cut(name, ":"); ok || name == active {
+		return role
+	}
+	if s.isController(name) {
+		return "controller"
+	}
+	return "broker"
 }
 
 func (s Schedule) drawNode(draw *rand.Rand) string {
@@ -165,7 +192,7 @@ func (e Event) String() string {
 // String returns the fault as the arguments of `quorate fault`.
 func (f Fault) String() string {
 	text := string(f.Kind)
-	for _, name := range []string{f.Node, f.Peer} {
+	for _, name := range []string{f.Node, f.Peer, f.Files} {
 		if name != "" {
 			text += " " + name
 		}

@@ -23,6 +23,8 @@ type Test struct {
 	Load bool
 	// RecoveryMax is the longest permitted time from the end of all faults until the cluster has recovered.
 	RecoveryMax time.Duration
+	// Usage returns the resources of a node. With Load, they must return to their level after each round.
+	Usage func(ctx context.Context, node int) (Usage, error)
 	// Progress receives the report of each round. It may be nil.
 	Progress func(RoundReport)
 }
@@ -41,11 +43,14 @@ func (t Test) Run(ctx context.Context) (r Report, err error) {
 			return r, fmt.Errorf("start the clients: %w", err)
 		}
 		defer l.stop()
+		if _, _, err = l.groupPauses(start, time.Now()); err == nil {
+			r.Level, err = t.awaitLevel(start, Level{})
+		}
 	}
 	begun := time.Now()
 	for n := 0; ctx.Err() == nil && err == nil && (t.Rounds == 0 || n < t.Rounds) && (t.For == 0 || time.Since(begun) < t.For); n++ {
 		var round RoundReport
-		round, err = t.round(ctx, n, l, observer)
+		round, err = t.round(ctx, n, l, observer, r.Level)
 		r.Rounds = append(r.Rounds, round)
 		if t.Progress != nil {
 			t.Progress(round)
@@ -64,22 +69,41 @@ func (t Test) Run(ctx context.Context) (r Report, err error) {
 }
 
 // round runs one round and checks the records that were written meanwhile.
-func (t Test) round(ctx context.Context, n int, l *load, observer *Observer) (r RoundReport, err error) {
+func (t Test) round(ctx context.Context, n int, l *load, observer *Observer, level Level) (r RoundReport, err error) {
 	var from map[int32]int64
 	if l != nil {
 		if from, err = t.Cluster.Access().EndOffsets(ctx, recordsTopic); err != nil {
 			return r, err
 		}
 	}
+	faults := t.Schedule.Round(n)
+	if len(faults) > 0 && t.Schedule.destroys(faults[0].Fault) {
+		wait, cancel := context.WithTimeout(ctx, t.RecoveryMax)
+		defer cancel()
+		if err := AwaitRecovery(wait, t.Cluster); err != nil && ctx.Err() == nil { // an ISR may have shrunk since the last round
+			return r, err
+		}
+	}
 	r.Round, r.Begun = n, time.Now()
-	r.Faults, err = t.Schedule.Round(n).Run(ctx, t.Cluster, t.RecoveryMax)
+	r.Faults, err = faults.Run(ctx, t.Cluster, t.RecoveryMax)
 	r.Ended = time.Now()
+	check, cancel := context.WithTimeout(ctx, readWait)
+	defer cancel()
+	if err == nil {
+		if err = observer.catchUp(check); ctx.Err() != nil {
+			err = nil // the test was interrupted
+		}
+	}
 	r.Changes = observer.Changes(r.Begun, r.Ended)
 	if l != nil && err == nil && ctx.Err() == nil {
 		r.LongestPause = l.producers.LongestGap(r.Begun, r.Ended)
-		check, cancel := context.WithTimeout(ctx, readWait)
-		defer cancel()
-		err = l.check(check, from)
+		r.GroupPause, r.PipelinePause, err = l.groupPauses(check, r.lastFault())
+		if err == nil {
+			err = l.check(check, from)
+		}
+		if err == nil {
+			r.Level, err = t.awaitLevel(check, level)
+		}
 	}
 	return r, errors.Join(err, observer.Err())
 }

@@ -2,6 +2,7 @@ package chaos_test
 
 import (
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,10 +14,12 @@ import (
 	"github.com/quorate/quorate/test/cluster"
 )
 
-// profile makes many events frequent: short sessions, small segments and a snapshot after 200 entries.
+// profile makes many events frequent: short sessions, small segments and a snapshot after 200 entries. Internal topics
+// have few partitions, because the observer checks all partitions after each record.
 var profile = []string{
 	"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500", "replica.lag.time.max.ms=2000",
-	"controller.quorum.election.timeout.ms=300", "segment.bytes=1048576",
+	"controller.quorum.election.timeout.ms=300", "segment.bytes=1048576", "segment.ms=20000",
+	"offsets.topic.num.partitions=5", "transaction.state.log.num.partitions=5",
 	"metadata.log.snapshot.entries=200", "metadata.log.trailing.entries=100",
 }
 
@@ -51,6 +54,9 @@ func TestChaos(t *testing.T) {
 	for _, kind := range strings.Fields(os.Getenv("FAULTS")) {
 		kinds = append(kinds, chaos.Kind(kind))
 	}
+	if len(kinds) == 0 {
+		kinds = chaos.ProcessKinds
+	}
 	t.Logf("run this schedule again: make chaos ROUNDS=%d KILLS=0 SEED=%d FAULTS='%s'", rounds, seed, os.Getenv("FAULTS"))
 	c := cluster.Start(t, cluster.Options{Set: profile, Faults: true})
 	faults, err := dev.Connect(env.OS(""), c.Controllers)
@@ -62,17 +68,28 @@ func TestChaos(t *testing.T) {
 		t.Fatal(err)
 	}
 	report, err := chaos.Test{
-		Cluster: faults, Schedule: chaos.Schedule{Seed: seed, Nodes: nodes, Kinds: kinds, Roles: chaos.LoadRoles}, Rounds: int(rounds),
-		Load: true, RecoveryMax: recoveryMax, Progress: func(r chaos.RoundReport) { _, _ = r.WriteTo(t.Output()) },
+		Cluster: faults, Usage: faults.Usage, Rounds: int(rounds),
+		Schedule: chaos.Schedule{Seed: seed, Nodes: nodes, Kinds: kinds, Roles: chaos.LoadRoles, ReplacesControllers: true},
+		Load:     true, RecoveryMax: recoveryMax, Progress: func(r chaos.RoundReport) { _, _ = r.WriteTo(t.Output()) },
 	}.Run(t.Context())
+	t.Logf("\n%v", report)
+	for _, r := range report.Rounds {
+		// Only `make chaos` sets ROUNDS. `make test` must pass on a busy machine, so it checks no times.
+		if pause := max(r.GroupPause, r.PipelinePause); pause > chaos.GroupPauseMax && os.Getenv("ROUNDS") != "" {
+			t.Errorf("round %d: a group committed nothing for %v after the last fault; the limit is %v", r.Round, pause, chaos.GroupPauseMax)
+		}
+	}
 	if err != nil {
 		t.Fatalf("after %d rounds: %v", len(report.Rounds), err)
 	}
 	c.SameChains(t)
 	c.SameDumps(t)
 	taken, damaged := c.Metric(t, "quorate_raft_snapshots_taken"), c.Metric(t, "quorate_raft_snapshots_damaged")
-	t.Logf("%d rounds; %d records; %v snapshots since the controllers' last starts", rounds, report.Acknowledged, taken)
-	if rounds >= 5 && taken == 0 || damaged != 0 {
+	t.Logf("%v snapshots since the controllers' last starts", taken)
+	onPurpose := slices.ContainsFunc(report.Rounds, func(r chaos.RoundReport) bool {
+		return len(r.Faults) > 0 && (r.Faults[0].Fault.Files == "state.bin" || r.Faults[0].Fault.Files == "*.json")
+	})
+	if rounds >= 5 && taken == 0 || damaged != 0 && !onPurpose {
 		t.Errorf("%v snapshots were taken and %v are damaged", taken, damaged)
 	}
 }

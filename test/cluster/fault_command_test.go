@@ -103,6 +103,10 @@ func TestFaultCommands(t *testing.T) {
 	follower, _ := inject("wipe", "follower:orders-0", "--dry-run")
 	epoch := c.BrokerEpoch(t, follower)
 	inject("wipe", strconv.Itoa(follower))
+	inject("flip-byte", "1001", "*.bolt")
+	if log := c.LogOf(t, 1001); strings.Count(log, "quorate fault flip-byte: ") != 2 {
+		t.Errorf("the log does not name the two damaged files:\n%s", log)
+	}
 	inject("wipe", "1001")
 	cluster.Eventually(t, 30*time.Second, "the registration of the wiped broker", func() error {
 		if now := c.BrokerEpoch(t, follower); now == epoch {

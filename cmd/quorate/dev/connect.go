@@ -77,23 +77,29 @@ func (f *Faults) Inject(ctx context.Context, fault chaos.Fault) error {
 
 // Request injects a fault. A refusal is a [FaultError].
 func (f *Faults) Request(ctx context.Context, r FaultRequest) (result FaultResult, err error) {
-	err = f.do(ctx, http.MethodPost, r, &result)
+	err = f.do(ctx, http.MethodPost, node.FaultsPath, r, &result)
 	return result, err
 }
 
 // State returns the nodes of the cluster and the faults that are in effect.
 func (f *Faults) State(ctx context.Context) (state FaultState, err error) {
-	err = f.do(ctx, http.MethodGet, nil, &state)
+	err = f.do(ctx, http.MethodGet, node.FaultsPath, nil, &state)
 	return state, err
 }
 
+// Usage returns the resources that the process of a node uses.
+func (f *Faults) Usage(ctx context.Context, id int) (usage chaos.Usage, err error) {
+	err = f.do(ctx, http.MethodGet, fmt.Sprint(usagePath, id), nil, &usage)
+	return usage, err
+}
+
 // do sends a request to the supervisor and decodes the response.
-func (f *Faults) do(ctx context.Context, method string, request, response any) error {
+func (f *Faults) do(ctx context.Context, method, path string, request, response any) error {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return err
 	}
-	r, err := http.NewRequestWithContext(ctx, method, "http://"+f.endpoint.Address+node.FaultsPath, bytes.NewReader(body))
+	r, err := http.NewRequestWithContext(ctx, method, "http://"+f.endpoint.Address+path, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

@@ -24,6 +24,8 @@ const (
 	faultBytesMax      = 16 << 10
 	codeUnauthorized   = "CLUSTER_AUTHORIZATION_FAILED"
 	codeInvalid        = "INVALID_REQUEST"
+	codeNoFiles        = "RESOURCE_NOT_FOUND"
+	usagePath          = "/usage/"
 	faultHeaderTimeout = 5 * time.Second
 	// roleWait is the time limit for finding the node that has a role.
 	roleWait = 10 * time.Second
@@ -94,11 +96,15 @@ func (s *supervisor) serveFaults(listener net.Listener) (stop func(), err error)
 	}, nil
 }
 
-// faultHandler serves GET /faults and POST /faults. A fault is injected completely even if the client disconnects, unless
-// ctx ends.
+// faultHandler serves GET /faults, POST /faults and GET /usage/NODE. A fault is injected completely even if the client
+// disconnects, unless ctx ends.
 func (s *supervisor) faultHandler(ctx context.Context, token string) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+node.FaultsPath, func(w http.ResponseWriter, _ *http.Request) { answer(w, s.state(), nil) })
+	mux.HandleFunc("GET "+usagePath+"{node}", func(w http.ResponseWriter, r *http.Request) {
+		usage, err := s.usage(r.PathValue("node"))
+		answer(w, usage, err)
+	})
 	mux.HandleFunc("POST "+node.FaultsPath, func(w http.ResponseWriter, r *http.Request) {
 		var request FaultRequest
 		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, faultBytesMax)).Decode(&request); err != nil {

@@ -69,11 +69,33 @@ func (s *supervisor) distribute() error {
 		sent = append(sent, p)
 	}
 	for _, p := range sent {
-		if err := p.faults.await(); err != nil {
+		if _, err := p.faults.await(); err != nil {
 			return p.unreachable(err)
 		}
 	}
 	return nil
+}
+
+// usage returns the resources that the process of a node uses.
+func (s *supervisor) usage(id string) (*chaos.Usage, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n, err := s.node(id)
+	if err != nil {
+		return nil, err
+	}
+	var a node.FaultAnswer
+	if p := s.processes[n.ID]; p.alive() && s.fault(chaos.Pause, n.ID) == nil {
+		rules := s.rules(n)
+		rules.Measure = true
+		if err = p.faults.send(rules); err == nil {
+			a, err = p.faults.await()
+		}
+	}
+	if err == nil && a.Usage == nil {
+		err = refuse("BROKER_NOT_AVAILABLE", "%s %d has not reported its usage; start it again with: quorate fault restart %d", n.role(), n.ID, n.ID)
+	}
+	return a.Usage, err
 }
 
 // unreachable returns an error if a process that still runs has not applied its rules.
@@ -121,11 +143,11 @@ func (c *faultChannel) send(r node.FaultRules) error {
 }
 
 // await waits until the node has applied the rules that were sent last.
-func (c *faultChannel) await() error {
+func (c *faultChannel) await() (node.FaultAnswer, error) {
 	for {
 		var a node.FaultAnswer
 		if err := c.answers.Decode(&a); err != nil || a.Sequence >= c.sequence {
-			return err
+			return a, err
 		}
 	}
 }

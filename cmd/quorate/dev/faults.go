@@ -45,6 +45,11 @@ type FaultError struct {
 
 func (e *FaultError) Error() string { return e.Code + ": " + e.Message }
 
+// Is reports whether the refusal means [chaos.ErrNoFiles], if that is the target.
+func (e *FaultError) Is(target error) bool {
+	return target == chaos.ErrNoFiles && e.Code == codeNoFiles
+}
+
 func refuse(code, format string, args ...any) error {
 	return &FaultError{Code: code, Message: fmt.Sprintf(format, args...)}
 }
@@ -156,6 +161,13 @@ func (s *supervisor) check(f chaos.Fault) (pid int, err error) {
 			err = refuse("BROKER_NOT_AVAILABLE", "%s %d has ended; start it with: quorate fault restart %d", n.role(), n.ID, n.ID)
 		}
 		return pid, err
+	case chaos.CutTail, chaos.FlipByte:
+		if files, err := filesToDamage(n.DataDir, f.Files); err != nil {
+			return pid, refuse(codeInvalid, "cannot list the files %q in %s: %v", f.Files, n.DataDir, err)
+		} else if len(files) == 0 {
+			return pid, refuse(codeNoFiles, "no file with content in %s matches %q; use a pattern of names, for example '*.log'", n.DataDir, f.Files)
+		}
+		fallthrough
 	case chaos.Wipe:
 		if controllers, _ := s.cluster.counts(); n.isController() && controllers == 1 {
 			err = refuse(codeInvalid, "controller %d is the only one, and the metadata of the cluster would be lost; use a cluster with 3 controllers", n.ID)
@@ -185,6 +197,8 @@ func (s *supervisor) apply(f chaos.Fault, limit time.Duration) (pid int, err err
 		return s.restartKilled(n)
 	case chaos.Wipe:
 		return s.replaceDirectory(n)
+	case chaos.CutTail, chaos.FlipByte:
+		return s.damage(n, f)
 	case chaos.Resume:
 		if pid, err = s.signal(n, syscall.SIGCONT); err == nil {
 			s.forgetProcess(n.ID)
@@ -275,7 +289,8 @@ func (s *supervisor) state() FaultState {
 		} else if s.fault(chaos.Pause, n.ID) != nil {
 			state = chaos.Paused
 		}
-		out.Nodes = append(out.Nodes, chaos.Node{ID: n.ID, Controller: n.isController(), Broker: n.isBroker(), State: state})
+		crashed := state == chaos.Ended && s.processes[n.ID].crashed()
+		out.Nodes = append(out.Nodes, chaos.Node{ID: n.ID, Controller: n.isController(), Broker: n.isBroker(), State: state, Crashed: crashed})
 	}
 	slices.SortFunc(out.Nodes, func(a, b chaos.Node) int { return a.ID - b.ID })
 	for _, a := range s.faults {

@@ -89,6 +89,9 @@ func (p *process) alive() bool {
 	}
 }
 
+// crashed reports whether the process has ended with a panic or a fatal error. Go then exits with code 2.
+func (p *process) crashed() bool { return p != nil && !p.alive() && p.state.ExitCode() == 2 }
+
 // why returns the message that the process has ended, with its exit status.
 func (p *process) why() string {
 	return fmt.Sprintf("%s %d (pid %d) ended: %s", p.node.role(), p.node.ID, p.pid(), p.state)

@@ -23,7 +23,7 @@ func (s *supervisor) node(id string) (*Node, error) {
 		ids = append(ids, strconv.Itoa(n.ID))
 	}
 	return nil, refuse(codeInvalid, "the cluster has no node %q; its nodes are %s; a node can also be named by its role: "+
-		"active, leader:TOPIC-PARTITION, follower:TOPIC-PARTITION or coordinator:GROUP", id, strings.Join(ids, ", "))
+		"active, leader:TOPIC-PARTITION, follower:TOPIC-PARTITION, coordinator:GROUP or transaction:ID", id, strings.Join(ids, ", "))
 }
 
 // resolve checks a fault, adds the default peer, and replaces the names of roles with the ids of nodes.

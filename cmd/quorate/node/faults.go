@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorate/quorate/cmd/quorate/console"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
 	"github.com/quorate/quorate/quorum/raftnode"
@@ -42,11 +43,15 @@ type FaultRules struct {
 	// DiskDelay is added to each write and sync. With DiskFull, each write fails, because no space is left.
 	DiskDelay time.Duration `json:"diskDelay,omitempty"`
 	DiskFull  bool          `json:"diskFull,omitempty"`
+	// Measure requests the usage of the node in the answer.
+	Measure bool `json:"measure,omitempty"`
 }
 
 // FaultAnswer reports that the rules with the same number are in effect.
 type FaultAnswer struct {
 	Sequence int `json:"sequence"`
+	// Usage is nil if it was not requested or could not be measured.
+	Usage *chaos.Usage `json:"usage,omitempty"`
 }
 
 // faultHooks inject faults into a node. They exist only in a node whose supervisor has passed a socket instead of a
@@ -85,7 +90,13 @@ func newFaultHooks(supervisor *os.File, files env.FS) (*faultHooks, error) {
 // serve answers the first rules. Then it reads and applies further rules until the connection ends.
 func (h *faultHooks) serve() error {
 	for r := h.first; ; {
-		if err := h.answers.Encode(FaultAnswer{Sequence: r.Sequence}); err != nil {
+		answer := FaultAnswer{Sequence: r.Sequence}
+		if r.Measure {
+			if u, err := usage(h.files); err == nil {
+				answer.Usage = &u
+			}
+		}
+		if err := h.answers.Encode(answer); err != nil {
 			return err
 		}
 		r = FaultRules{}

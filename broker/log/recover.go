@@ -219,8 +219,12 @@ func (ld *loader) recoverSegment(s *segment, next int64) (cut bool, err error) {
 	defer l.handles.release(&s.log)
 	valid, err := wholeBatches(file, size, func(b recordbatch.Batch, position int64) (bool, error) {
 		n := len(ld.scanned)
-		if b.BaseOffset() < ld.end || b.NextOffset() > next || !s.fits(0, b.LastOffset()) || n > 0 && int32(ld.scanned[n-1].Epoch) > b.LeaderEpoch() {
+		if b.LeaderEpoch() < 0 || b.BaseOffset() < ld.end || b.NextOffset() > next || !s.fits(0, b.LastOffset()) ||
+			n > 0 && int32(ld.scanned[n-1].Epoch) > b.LeaderEpoch() {
 			return false, nil
+		}
+		if raised, err := ld.raisedByDamage(b, file, position+int64(len(b)), size); raised || err != nil {
+			return false, err
 		}
 		ld.noteEpoch(b, ld.end)
 		ld.end = b.NextOffset()
@@ -244,6 +248,26 @@ func (ld *loader) recoverSegment(s *segment, next int64) (cut bool, err error) {
 	}
 	l.env.At("log.recovery.cut")
 	return true, nil
+}
+
+// raisedByDamage reports whether damage has raised the offset or the leader epoch of b. Such a batch looks like the first
+// one after a gap or an election. But the following batch, at position in a file of this size, then continues the
+// batches before b.
+func (ld *loader) raisedByDamage(b recordbatch.Batch, file io.ReaderAt, position, size int64) (bool, error) {
+	before := int32(-1) // the leader epoch before b, if it is known
+	if n := len(ld.scanned); n > 0 {
+		before = int32(ld.scanned[n-1].Epoch)
+	}
+	if b.BaseOffset() == ld.end && b.LeaderEpoch() == before || size-position < recordbatch.HeaderBytes {
+		return false, nil
+	}
+	following := make(recordbatch.Batch, recordbatch.HeaderBytes)
+	if err := readFull(file, following, position); err != nil || needed(following) == 0 {
+		return false, err
+	}
+	offset, epoch := following.BaseOffset(), following.LeaderEpoch()
+	return ld.end < offset && offset < b.NextOffset() ||
+		offset == b.NextOffset() && 0 <= epoch && epoch < b.LeaderEpoch() && (epoch == before || before < 0), nil
 }
 
 func cutFile(file env.File, size int64) error {

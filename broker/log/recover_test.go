@@ -335,3 +335,23 @@ func TestRetiredSegmentReappears(t *testing.T) {
 		t.Errorf("log from %d to %d, want 4 to 5", start, end)
 	}
 }
+
+// Whichever byte of a batch is changed, recovery keeps only unchanged batches. This includes offset and leader epoch, which
+// the checksum does not cover.
+func TestRecoveryKeepsNoChangedBatch(t *testing.T) {
+	const batchBytes = 78
+	for at := range 2 * batchBytes {
+		r := newRig(t)
+		r.start()
+		fill(t, r.open(foo0), 1, 3)
+		r.disk.Restart()
+		name := logFile(foo0, 0, ".log")
+		original := r.read(name)
+		r.change(name, func(p []byte) []byte { p = slices.Clone(p); p[at] ^= 0xff; return p })
+		r.start()
+		_, recovered := r.load(foo0)
+		if r.read(name) != original[:at/batchBytes*batchBytes] {
+			t.Errorf("byte %d: %+v", at, recovered)
+		}
+	}
+}

@@ -137,6 +137,17 @@ func TestOutOfRange(t *testing.T) {
 			r.want(0, "1:20-29 hw=30")
 		})
 	})
+	t.Run("a damaged leader epoch in the last batch", func(t *testing.T) {
+		bubble(t, tune{}, func(r *rig) {
+			r.host(30, 0)
+			r.logs[0] = &memLog{}
+			r.logs[0].write(1, 10, 0)
+			r.logs[0].write(254, 1, 0)
+			r.follow(1, 0)
+			r.after(20 * time.Millisecond)
+			r.want(0, "1:0-29 hw=30")
+		})
+	})
 	t.Run("an empty log beyond the leader's end", func(t *testing.T) {
 		bubble(t, tune{}, func(r *rig) {
 			r.host(30, 0)

@@ -61,6 +61,9 @@ func (f *fetcher) outOfRange(p *follow, e *brokerpb.FetchedPartition) {
 		err = p.Replica.RestartAt(r.Offset)
 	case r.Offset < end:
 		_, err = p.Replica.TruncateTo(r.Offset)
+	case p.lastEpoch > p.LeaderEpoch:
+		// No leader has written this epoch, so the last batch is damaged. Its checksum does not cover the epoch.
+		_, err = p.Replica.TruncateTo(end - 1)
 	}
 	f.moved(p, "recover from out of range", err)
 }

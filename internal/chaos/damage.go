@@ -5,13 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"time"
 )
 
-// refusalPoll is the time between two checks whether a node with damaged files has ended.
-const refusalPoll = 3 * time.Second
+// repairPoll is the time between two checks whether a node needs a repair.
+const repairPoll = 3 * time.Second
 
 // Patterns of the files that a schedule damages. The first one in each list is the log, which gets half of the faults.
 var (
@@ -33,30 +32,42 @@ func (s Schedule) drawFiles(draw *rand.Rand, node string) string {
 	return files[1+draw.IntN(len(files)-1)]
 }
 
-// awaitRecovery waits until the cluster has recovered. A node may refuse to start with damaged files. Its directory is
-// then replaced, as an operator would do.
+// awaitRecovery waits until the cluster has recovered. Meanwhile it repairs the nodes that a fault has ended.
 func (r *round) awaitRecovery(ctx context.Context) error {
-	if r.damaged == "" {
-		return AwaitRecovery(ctx, r.cluster)
-	}
-	refused := false
-	err := poll(ctx, func(ctx context.Context) error {
-		nodes, err := r.cluster.Nodes(ctx)
-		refused = slices.ContainsFunc(nodes, func(n Node) bool { return strconv.Itoa(n.ID) == r.damaged && n.State == Ended })
-		if err != nil || refused {
+	for len(r.repairs) > 0 {
+		if err := r.repair(ctx); err != nil {
 			return err
 		}
-		ctx, cancel := context.WithTimeout(ctx, refusalPoll)
-		defer cancel()
-		return AwaitRecovery(ctx, r.cluster)
-	})
-	if err = errors.Join(err, r.checkProcesses(context.WithoutCancel(ctx))); err != nil || !refused {
-		return err
-	}
-	wipe := &Injected{Begun: time.Now(), Event: Event{At: time.Since(r.begun), Fault: Fault{Kind: Wipe, Node: r.damaged}, Shape: "after a refused start"}}
-	r.injected = append(r.injected, wipe)
-	if err := r.cluster.Inject(ctx, wipe.Fault); err != nil {
-		return fmt.Errorf("%v: %w", wipe.Fault, err)
+		attempt, cancel := context.WithTimeout(ctx, repairPoll)
+		err := AwaitRecovery(attempt, r.cluster)
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
 	}
 	return AwaitRecovery(ctx, r.cluster)
+}
+
+// repair does what an operator would do for the nodes in r.repairs that have ended. It repairs each node only once.
+func (r *round) repair(ctx context.Context) error {
+	nodes, err := r.cluster.Nodes(ctx)
+	if err = errors.Join(err, r.checkProcesses(ctx)); err != nil {
+		return err
+	}
+	// Restarts come first, because a controller can only be replaced while the others are running.
+	for _, kind := range []Kind{Restart, Wipe} {
+		for _, n := range nodes {
+			e := r.repairs[strconv.Itoa(n.ID)]
+			if n.State != Ended || e.Fault.Kind != kind {
+				continue
+			}
+			delete(r.repairs, e.Fault.Node)
+			e.At = time.Since(r.begun)
+			r.injected = append(r.injected, &Injected{Event: e, Begun: time.Now()})
+			if err := r.cluster.Inject(ctx, e.Fault); err != nil {
+				return fmt.Errorf("%v: %w", e.Fault, err)
+			}
+		}
+	}
+	return nil
 }

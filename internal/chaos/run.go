@@ -32,7 +32,7 @@ type Injected struct {
 // Run injects the faults of the round at their times and ends them. It then ends all faults, and waits until the cluster
 // has recovered, at most for the time limit. If ctx ends, Run still ends all faults.
 func (r Round) Run(ctx context.Context, c Cluster, limit time.Duration) ([]Injected, error) {
-	run := round{cluster: c, begun: time.Now(), busy: map[string]bool{}}
+	run := round{cluster: c, begun: time.Now(), busy: map[string]bool{}, repairs: map[string]Event{}}
 	type step struct {
 		at time.Duration
 		do func(context.Context) error
@@ -80,7 +80,8 @@ type round struct {
 	begun    time.Time
 	injected []*Injected
 	busy     map[string]bool // processes, disks and connections that have a fault
-	damaged  string          // id of the node whose files were damaged
+	// repairs contains the nodes that may end because of a fault, each with the event that starts it again.
+	repairs map[string]Event
 }
 
 func (r *round) begin(ctx context.Context, i *Injected) error {
@@ -108,7 +109,7 @@ func (r *round) begin(ctx context.Context, i *Injected) error {
 	}
 	_, lasts := f.Undo()
 	if f.Files != "" {
-		r.damaged, lasts = f.Node, true // the node may refuse to start
+		r.repairs[f.Node], lasts = Event{Fault: Fault{Kind: Wipe, Node: f.Node}, Shape: "after a refused start"}, true
 	}
 	r.busy[f.target()] = lasts
 	return nil
@@ -137,9 +138,11 @@ func (r *round) restartEnded(ctx context.Context, f Fault) error {
 	}
 	nodes, err := r.cluster.Nodes(ctx)
 	if slices.ContainsFunc(nodes, func(n Node) bool { return strconv.Itoa(n.ID) == f.Node && n.State == Ended }) {
-		err = r.cluster.Inject(ctx, Fault{Kind: Restart, Node: f.Node})
+		r.busy[f.target()] = false
+		return r.cluster.Inject(ctx, Fault{Kind: Restart, Node: f.Node})
 	}
-	r.busy[f.target()] = false
+	// The node may still be shutting down.
+	r.repairs[f.Node] = Event{Fault: Fault{Kind: Restart, Node: f.Node}, Shape: "after a full disk"}
 	return err
 }
 

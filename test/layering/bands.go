@@ -51,6 +51,7 @@ var bands = []band{
 	{"broker/lifecycle", 42, brokers},
 	{"broker/metadata", 42, brokers},
 	{"broker/metadata/metadatatest", 41, brokers},
+	{"broker/sasl/sasltest", 41, brokers},
 	{"broker/", 40, brokers},
 	{"fsm", 35, quorum},
 	{"alterpartition", 35, brokers},

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/quorate/quorate/broker/coordinator/transaction"
 	"github.com/quorate/quorate/broker/kafka"
 	"github.com/quorate/quorate/broker/log"
+	"github.com/quorate/quorate/broker/sasl"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/security"
@@ -101,7 +101,9 @@ type ClientListener struct {
 	// Address is the address on which the broker listens, as host:port.
 	Address string
 	// TLS is used for every connection if it is set. Nil means plain text.
-	TLS *tls.Config
+	TLS *certs.Store
+	// SASL makes clients log in if it is set.
+	SASL *sasl.Config
 }
 
 // DefaultConfig returns the default values. The caller must set the identity and the addresses.

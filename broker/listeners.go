@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/quorate/quorate/broker/kafka"
+	"github.com/quorate/quorate/broker/sasl"
 )
 
 // listeners are the open listeners of a broker.
@@ -29,8 +30,14 @@ func (b *Broker) listen(ctx context.Context) (ls listeners, err error) {
 		return l
 	}
 	for _, c := range b.cfg.ClientListeners {
+		var logins *sasl.Authenticator
+		if c.SASL != nil && err == nil {
+			if logins, err = sasl.Open(ctx, *c.SASL, b.env, b.log); err != nil {
+				err = fmt.Errorf("broker: %s listener: %w", c.Name, err)
+			}
+		}
 		if l := open(c.Name, c.Address); l != nil {
-			ls.clients = append(ls.clients, kafka.Listener{Listener: l, Name: c.Name, TLS: c.TLS})
+			ls.clients = append(ls.clients, kafka.Listener{Listener: l, Name: c.Name, TLS: c.TLS, SASL: logins})
 		}
 	}
 	if !b.cfg.Attached {

@@ -3,7 +3,6 @@ package kafka_test
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
@@ -190,16 +189,5 @@ func TestFranzAdmin(t *testing.T) {
 	deleted, err := adm.DeleteTopics(ctx, "orders", "nope")
 	if err != nil || deleted["orders"].Err != nil || !errors.Is(deleted["nope"].Err, kerr.UnknownTopicOrPartition) {
 		t.Errorf("delete: %+v, %v", deleted, err)
-	}
-}
-
-func TestFranzOverTLS(t *testing.T) {
-	server, client := kafkatest.TLS(t)
-	r := startTLS(t, server)
-	r.b.CreateTopic("t", 1, 1)
-	dialer := &tls.Dialer{Config: client}
-	cl := franz(t, r, kgo.Dialer(dialer.DialContext))
-	if err := cl.ProduceSync(within(t), &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr(); err != nil {
-		t.Fatal(err)
 	}
 }

@@ -29,11 +29,16 @@ type Config struct {
 	// ConnectionsPerAddressMax limits the open connections from one remote address, at most ConnectionsMax. Default
 	// 4096, because all clients behind a NAT gateway share one address.
 	ConnectionsPerAddressMax int
+	// LoginsMax limits the connections that have not completed their TLS handshake or SASL login. At the limit, a new
+	// connection replaces the oldest of these from the address that has the most. Default 2048.
+	LoginsMax int
+	// LoginMax limits the time from accepting a connection to the end of its login. Default 10 s.
+	LoginMax time.Duration
 	// IdleMax is the time after which a connection without requests is closed (connections.max.idle.ms). Default 10
 	// min.
 	IdleMax time.Duration
-	// StallMax limits how long a peer may take to send the rest of a request, to accept the next part of a response, or
-	// to finish a TLS handshake. While other requests wait for buffer space, a peer that sends less than 1 MiB/s is
+	// StallMax limits how long a peer may take to send the rest of a request, or to accept the next part of a
+	// response. While other requests wait for buffer space, a peer that sends less than 1 MiB/s is
 	// disconnected after 1 s. Default 30 s.
 	StallMax time.Duration
 	// ShutdownMax limits how long a stopping listener waits until pending requests are answered. Default 5 s.
@@ -83,6 +88,8 @@ func DefaultConfig() Config {
 	return Config{
 		ConnectionsMax:           4096,
 		ConnectionsPerAddressMax: 4096,
+		LoginsMax:                2048,
+		LoginMax:                 10 * time.Second,
 		IdleMax:                  10 * time.Minute,
 		StallMax:                 30 * time.Second,
 		ShutdownMax:              5 * time.Second,
@@ -108,6 +115,7 @@ func (c *Config) Validate() error {
 		name  string
 		value time.Duration
 	}{
+		{"LoginMax", c.LoginMax},
 		{"IdleMax", c.IdleMax},
 		{"StallMax", c.StallMax},
 		{"ShutdownMax", c.ShutdownMax},
@@ -125,6 +133,7 @@ func (c *Config) Validate() error {
 	}{
 		{"ConnectionsMax", int64(c.ConnectionsMax), 1, 1 << 20},
 		{"ConnectionsPerAddressMax", int64(c.ConnectionsPerAddressMax), 1, int64(c.ConnectionsMax)},
+		{"LoginsMax", int64(c.LoginsMax), 1, 1 << 20},
 		{"RequestBytesMax", int64(c.RequestBytesMax), 1024, 1<<31 - 1},
 		{"ControlBytesMax", int64(c.ControlBytesMax), 1024, int64(c.RequestBytesMax)},
 		{"PendingMax", int64(c.PendingMax), 1, 1 << 16},

@@ -2,14 +2,16 @@ package kafka
 
 import (
 	"context"
-	"crypto/tls"
+	"errors"
+	"io"
 	"net"
-	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/broker/sasl"
 	"github.com/quorate/quorate/internal/security"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // Sizes of the buffers of one connection.
@@ -23,6 +25,9 @@ const (
 	keptWriteBuffer = 64 << 10
 )
 
+// mechanismTLS is the mechanism in the audit log for a TLS handshake.
+const mechanismTLS = "SSL"
+
 // conn is one client connection. One goroutine reads requests in order and starts them, and another one writes the
 // responses in the same order.
 type conn struct {
@@ -32,12 +37,19 @@ type conn struct {
 	nc, stream net.Conn
 	listener   Listener
 	peer       string
-	address    netip.Addr
-	principal  string
+	source     source
 	software   string // client library, from ApiVersions
 	ctx        context.Context
 	cancel     context.CancelFunc
 	slots      chan *request
+
+	// caller is the identity of the client, without a client id. Only the reading goroutine uses caller and login.
+	caller security.Caller
+	login  login
+	// loginTimer closes the connection after LoginMax. It is nil on a listener without TLS and SASL.
+	loginTimer *time.Timer
+	// session is the result of the last SASL login, or nil.
+	session atomic.Pointer[sasl.Session]
 
 	// pending is the number of unanswered requests. active is the time when pending last changed, in ticks.
 	pending atomic.Int64
@@ -47,8 +59,12 @@ type conn struct {
 }
 
 func newConn(ctx context.Context, s *Server, ln Listener, nc net.Conn) *conn {
-	c := &conn{s: s, nc: nc, stream: nc, listener: ln, peer: nc.RemoteAddr().String(), principal: "ANONYMOUS", slots: make(chan *request, s.cfg.PendingMax-1)}
-	c.address = security.AddressOf(nc.RemoteAddr())
+	c := &conn{s: s, nc: nc, stream: nc, listener: ln, peer: nc.RemoteAddr().String(), slots: make(chan *request, s.cfg.PendingMax-1)}
+	c.caller = security.Caller{Principal: security.Anonymous, Address: security.AddressOf(nc.RemoteAddr()), Listener: ln.Name}
+	c.source = sourceOf(ln.Name, c.caller.Address)
+	if ln.SASL == nil {
+		c.login.state = loggedIn
+	}
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	c.active.Store(s.ticks.now())
 	return c
@@ -57,6 +73,10 @@ func newConn(ctx context.Context, s *Server, ln Listener, nc net.Conn) *conn {
 // run serves the connection until it is closed.
 func (c *conn) run() {
 	defer c.cancel()
+	if c.listener.hasLogin() {
+		c.loginTimer = time.AfterFunc(c.s.cfg.LoginMax, func() { c.close(reasonLoginTime) })
+		defer c.loginTimer.Stop()
+	}
 	var writers sync.WaitGroup
 	reason := c.handshake()
 	if reason == "" {
@@ -69,6 +89,9 @@ func (c *conn) run() {
 	close(c.slots)
 	writers.Wait() // if the reason is empty, pending requests are answered before the connection is closed
 	c.close(reasonDone)
+	if c.stream != c.nc {
+		c.stream.Close() // removes the connection from the store of certificates
+	}
 }
 
 // handshake does the TLS handshake. It returns the reason for closing the connection, or "" after success.
@@ -76,18 +99,44 @@ func (c *conn) handshake() string {
 	if c.listener.TLS == nil {
 		return ""
 	}
-	tc := tls.Server(c.nc, c.listener.TLS)
-	ctx, cancel := context.WithTimeout(c.ctx, c.s.cfg.StallMax)
-	defer cancel()
-	if err := tc.HandshakeContext(ctx); err != nil {
-		c.warn(reasonHandshake, "error", err)
-		return reasonHandshake
+	stream, err := c.listener.TLS.Accept(c.ctx, c.nc)
+	if errors.Is(err, io.EOF) {
+		return reasonPeerClosed
 	}
-	if certs := tc.ConnectionState().PeerCertificates; len(certs) > 0 {
-		c.principal = "User:" + certs[0].Subject.String()
+	if err != nil {
+		return c.refuseHandshake(err.Error())
 	}
-	c.stream = tc
+	c.stream = stream
+	if c.listener.SASL != nil {
+		return "" // the principal comes from SASL, also if the client has a certificate (KIP-684)
+	}
+	peer := certs.PeerOf(stream)
+	if peer.Node != (security.Node{}) && !c.s.cfg.Authorizer.IsSuperUser(peer.Principal) {
+		c.caller.Principal = peer.Principal
+		return c.refuseHandshake("the certificate belongs to a node: use a user's certificate, or add its principal to super.users")
+	}
+	c.completeLogin(peer.Principal, mechanismTLS)
 	return ""
+}
+
+func (c *conn) refuseHandshake(why string) (reason string) {
+	c.warn(reasonHandshake, "error", why)
+	c.login.mechanism = mechanismTLS
+	c.auditFailure(&sasl.Failure{Reason: why})
+	return reasonHandshake
+}
+
+// completeLogin sets the principal of the connection, and lifts the limits of connections that have not logged in.
+func (c *conn) completeLogin(principal, mechanism string) {
+	c.caller.Principal, c.login = principal, login{state: loggedIn, mechanism: mechanism}
+	c.loginTimer.Stop()
+	c.s.mu.Lock()
+	c.s.pending.remove(c)
+	c.s.mu.Unlock()
+	c.s.metrics.logins.WithLabelValues(c.listener.Name, resultAccepted).Inc()
+	if c.s.cfg.Authorizer.IsSuperUser(principal) {
+		c.s.cfg.Audit.Login(c.caller, mechanism)
+	}
 }
 
 // close closes the connection at once. Only the first call has an effect, and its reason is counted in the metrics.

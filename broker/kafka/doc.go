@@ -24,13 +24,16 @@
 // [Partition].IsReplicated has returned true, and only if the broker has led the partition without interruption since
 // the append.
 //
+// On a listener with SASL, only the requests of the login are parsed until the login has succeeded. Such connections use
+// none of the memory that clients share. A connection is closed within seconds after its credential is withdrawn.
+//
 // An invalid request, a request above a limit or a peer that stops sending closes only its own connection. [Config]
 // limits memory: buffers of incoming requests, decoded requests, records in responses, pending requests of a
 // connection, and connections.
 //
 // # Goroutines
 //
-// [Server.Run] starts one goroutine that accepts connections for each listener, one for waiting requests, two for each connection, and
+// [Server.Run] starts up to three goroutines for each listener, one for waiting requests, two for each connection, and
 // one for each forwarded request up to ForwardedMax. It waits for all of them. A waiting Produce or Fetch request needs
 // no goroutine. Of the two goroutines of a connection, one reads requests and runs their handlers. The other one builds
 // large responses and writes all responses. [Server.Notify] may be called from any goroutine.

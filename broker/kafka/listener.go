@@ -2,10 +2,14 @@ package kafka
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"time"
+
+	"github.com/quorate/quorate/broker/sasl"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // Listener is an open listener for clients.
@@ -15,8 +19,13 @@ type Listener struct {
 	// that the brokers advertise under this name.
 	Name string
 	// TLS is used for every connection if it is set. Nil means plain TCP.
-	TLS *tls.Config
+	TLS *certs.Store
+	// SASL authenticates every connection if it is set. The server calls its Run method.
+	SASL *sasl.Authenticator
 }
+
+// hasLogin reports whether connections begin with a TLS handshake or a SASL login.
+func (l Listener) hasLogin() bool { return l.TLS != nil || l.SASL != nil }
 
 // warnInterval is the minimum time between two log lines with the same warning about the same client.
 const warnInterval = 10 * time.Minute
@@ -51,46 +60,81 @@ func (s *Server) accept(ctx context.Context, ln Listener) error {
 
 // admit serves an accepted connection on a new goroutine. It closes the connection if there are too many.
 func (s *Server) admit(ctx context.Context, ln Listener, nc net.Conn) {
-	host := addressOf(nc)
-	s.mu.Lock()
-	reason := ""
-	switch {
-	case s.isDraining():
-		reason = reasonShutdown
-	case len(s.conns) >= s.cfg.ConnectionsMax:
-		reason = reasonTooMany
-	case s.perIP[host] >= s.cfg.ConnectionsPerAddressMax:
-		reason = reasonTooManyOfAddress
-	}
-	if reason != "" {
-		s.mu.Unlock()
-		s.metrics.closed(reason)
-		s.warnings.Warn(reason+host, "kafka connection refused", "peer", nc.RemoteAddr().String(), "reason", reason,
+	c := newConn(ctx, s, ln, nc)
+	if reason := s.add(c); reason != "" {
+		s.warnings.Warn(reason+addressOf(nc), "kafka connection refused", "peer", c.peer, "reason", reason,
 			"connectionsMax", s.cfg.ConnectionsMax, "connectionsPerAddressMax", s.cfg.ConnectionsPerAddressMax)
-		nc.Close()
+		c.close(reason)
 		return
 	}
-	c := newConn(ctx, s, ln, nc)
+	go func() {
+		defer s.wg.Done()
+		c.run()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.forgetLocked(c)
+	}()
+}
+
+// add counts a connection as open, or returns the reason for refusing it. At a limit, the connection replaces one that
+// has not logged in (see [pendingLogins]).
+func (s *Server) add(c *conn) (reason string) {
+	host := addressOf(c.nc)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.perIP[host] >= s.cfg.ConnectionsPerAddressMax {
+		s.evictLocked(s.pending.bySource[c.source])
+	}
+	if len(s.conns) >= s.cfg.ConnectionsMax || c.listener.hasLogin() && s.pending.count >= s.cfg.LoginsMax {
+		s.evictLocked(s.pending.largest())
+	}
+	switch {
+	case s.isDraining():
+		return reasonShutdown
+	case len(s.conns) >= s.cfg.ConnectionsMax:
+		return reasonTooMany
+	case s.perIP[host] >= s.cfg.ConnectionsPerAddressMax:
+		return reasonTooManyOfAddress
+	case c.listener.hasLogin():
+		s.pending.add(c)
+	}
 	s.conns[c] = struct{}{}
 	s.perIP[host]++
 	s.metrics.connections.Set(float64(len(s.conns)))
 	s.wg.Add(1)
-	s.mu.Unlock()
-	go func() {
-		defer s.wg.Done()
-		c.run()
-		s.forget(c, host)
-	}()
+	return ""
 }
 
-func (s *Server) forget(c *conn, host string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// evictLocked closes the first of the connections, if there is one.
+func (s *Server) evictLocked(conns []*conn) {
+	if len(conns) == 0 {
+		return
+	}
+	c := conns[0]
+	s.warnings.Warn(reasonEvicted, "kafka connection closed", "peer", c.peer, "reason", reasonEvicted, "pendingLogins", s.pending.count)
+	c.close(reasonEvicted)
+	s.forgetLocked(c)
+}
+
+// forgetLocked stops counting a closed connection. Only the first call has an effect.
+func (s *Server) forgetLocked(c *conn) {
+	if _, ok := s.conns[c]; !ok {
+		return
+	}
 	delete(s.conns, c)
+	s.pending.remove(c)
+	host := addressOf(c.nc)
 	if s.perIP[host]--; s.perIP[host] <= 0 {
 		delete(s.perIP, host)
 	}
 	s.metrics.connections.Set(float64(len(s.conns)))
+}
+
+// connections returns the open connections.
+func (s *Server) connections() []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.conns))
 }
 
 func (s *Server) isDraining() bool {

@@ -23,6 +23,17 @@ const (
 	reasonHandshake        = "TLS handshake failed"
 	reasonProduceFailed    = "produce without acknowledgement failed"
 	reasonRecords          = "records cannot be read"
+	reasonLogin            = "login failed"
+	reasonLoginTime        = "login timed out"
+	reasonEvicted          = "too many pending logins"
+	reasonExpired          = "session expired"
+	reasonWithdrawn        = "credential withdrawn"
+)
+
+// Results of logins in the metrics.
+const (
+	resultAccepted = "accepted"
+	resultRefused  = "refused"
 )
 
 // reasons contains all reasons for closing a connection. A counter for each reason is exported from the start, because
@@ -30,12 +41,14 @@ const (
 var reasons = [...]string{
 	reasonDone, reasonPeerClosed, reasonShutdown, reasonIdle, reasonStalled, reasonSize, reasonForeign, reasonMalformed,
 	reasonUnknownKey, reasonVersion, reasonTooMany, reasonTooManyOfAddress, reasonHandshake, reasonProduceFailed, reasonRecords,
+	reasonLogin, reasonLoginTime, reasonEvicted, reasonExpired, reasonWithdrawn,
 }
 
 // Metrics contains the metrics of one or more listeners.
 type Metrics struct {
 	connections prometheus.Gauge
 	closes      *prometheus.CounterVec
+	logins      *prometheus.CounterVec
 	requests    *prometheus.HistogramVec
 }
 
@@ -46,6 +59,8 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Name: "quorate_kafka_connections", Help: "Open client connections."}),
 		closes: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "quorate_kafka_connections_closed_total", Help: "Client connections closed or refused, by reason."}, []string{"reason"}),
+		logins: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "quorate_kafka_logins_total", Help: "Logins of clients with TLS or SASL, by listener and result."}, []string{"listener", "result"}),
 		requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "quorate_kafka_request_seconds", Help: "Time from a request's arrival until its answer was written, by API.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 10)}, []string{"api"}),
@@ -54,7 +69,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		m.closes.WithLabelValues(reason)
 	}
 	if reg != nil {
-		reg.MustRegister(m.connections, m.closes, m.requests)
+		reg.MustRegister(m.connections, m.closes, m.logins, m.requests)
 	}
 	return m
 }
@@ -74,6 +89,12 @@ func (m *Metrics) forTable(t *table) *metrics {
 		out.byKey[t.entries[i].key] = m.requests.WithLabelValues(t.entries[i].name)
 	}
 	return out
+}
+
+// addListener exports the counters of a listener before their first event.
+func (m *metrics) addListener(ln Listener) {
+	m.logins.WithLabelValues(ln.Name, resultAccepted)
+	m.logins.WithLabelValues(ln.Name, resultRefused)
 }
 
 func (m *metrics) closed(reason string) { m.closes.WithLabelValues(reason).Inc() }

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quorate/quorate/internal/protocol"
-	"github.com/quorate/quorate/internal/security"
 )
 
 // read reads requests until the connection ends or the server shuts down. If it returns a reason, the connection must
@@ -90,14 +89,18 @@ func (c *conn) isIdle() bool {
 // connection if the length is invalid.
 func (c *conn) checkSize(b [4]byte) (int, string) {
 	size := int32(binary.BigEndian.Uint32(b[:]))
-	if size >= headerFixed && int(size) <= c.s.cfg.RequestBytesMax {
+	limit := c.s.cfg.RequestBytesMax
+	if c.login.state != loggedIn {
+		limit = c.listener.SASL.Config().RequestBytesMax
+	}
+	if size >= headerFixed && int(size) <= limit {
 		return int(size), ""
 	}
-	if p := protocol.Recognize(b); p != "" {
+	if p := protocol.Recognize(b); p != "" && p != protocol.Kafka {
 		c.warn(reasonForeign, "speaks", p, "action", protocol.Action(p, c.s.cfg.Listeners))
 		return 0, reasonForeign
 	}
-	c.warn(reasonSize, "size", size, "requestBytesMax", c.s.cfg.RequestBytesMax)
+	c.warn(reasonSize, "size", size, "requestBytesMax", limit)
 	return 0, reasonSize
 }
 
@@ -115,6 +118,9 @@ func (c *conn) readRequest(br *bufio.Reader, n int) (r *request, reason string) 
 	h, err := parseFixed(frame)
 	if err != nil {
 		return nil, c.malformed(h, err)
+	}
+	if reason = c.checkLogin(h); reason != "" {
+		return nil, reason
 	}
 	e := c.s.table.find(h.key)
 	if e == nil {
@@ -154,9 +160,13 @@ func (c *conn) decode(r *request, body []byte) (reason string) {
 	if err != nil {
 		return c.malformed(r.header, err)
 	}
-	if n > decodedBytesMax {
+	limit := decodedBytesMax
+	if c.login.state != loggedIn {
+		limit = firstBuffer // needs no reservation
+	}
+	if n > limit {
 		c.warn(reasonSize, "api", r.entry.name, "version", r.version, "clientId", r.clientID,
-			"decodedBytes", fmt.Sprintf("at least %d", n), "decodedBytesMax", decodedBytesMax)
+			"decodedBytes", fmt.Sprintf("at least %d", n), "decodedBytesMax", limit)
 		return reasonSize
 	}
 	if n > firstBuffer {
@@ -175,10 +185,11 @@ func (c *conn) decode(r *request, body []byte) (reason string) {
 func (c *conn) start(r *request, handle handler) string {
 	r.arrived = c.s.clock.Now()
 	r.metrics = c.s.metrics
-	r.ctx = c.ctx
+	r.conn, r.ctx = c, c.ctx
 	r.listener = c.listener.Name
 	r.ready = make(chan struct{})
-	r.caller = security.Caller{Principal: c.principal, Address: c.address, Listener: c.listener.Name, ClientID: r.clientID}
+	r.caller = c.caller
+	r.caller.ClientID = r.clientID
 	if r.entry.serial {
 		r.sent = make(chan struct{})
 	}
@@ -216,12 +227,12 @@ func (c *conn) awaitSerial(r *request) string {
 //
 // It reserves buffer space only when the first buffer is full. Then the buffer grows with the received bytes, so a peer
 // that only announces a large request causes no large allocation. The caller must release the reservation, which is nil
-// for a small request.
+// for a small request. It is also nil during a login, so unauthenticated peers cannot use up the space of clients.
 func (c *conn) readFrame(br *bufio.Reader, n int) (buf []byte, in *reservation, err error) {
 	began := c.s.clock.Now()
 	buf = c.s.buffers.get(firstBuffer)
 	for len(buf) < n {
-		if in == nil && len(buf) == cap(buf) {
+		if in == nil && len(buf) == cap(buf) && c.login.state == loggedIn {
 			full := c.s.clock.Now()
 			if in, err = c.s.frames.reserve(c.ctx, n, func() { c.close(reasonStalled) }); err != nil {
 				return buf, nil, errClosed

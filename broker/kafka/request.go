@@ -15,6 +15,7 @@ import (
 type request struct {
 	header
 	body     kmsg.Request
+	conn     *conn
 	listener string // name of the listener that received the request
 	caller   security.Caller
 	arrived  time.Time
@@ -42,7 +43,7 @@ type answer struct {
 	append func(*output)
 	// written is called after append, when the response was sent or the connection has ended.
 	written func()
-	// hangUp is the reason for closing the connection after the responses to earlier requests, or "".
+	// hangUp is the reason for closing the connection after this response and all earlier ones, or "".
 	hangUp string
 }
 

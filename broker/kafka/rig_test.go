@@ -3,7 +3,6 @@ package kafka_test
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"encoding/binary"
 	"io"
 	"log/slog"
@@ -41,14 +40,6 @@ type rig struct {
 func start(t testing.TB, change ...func(*kafka.Config)) *rig {
 	t.Helper()
 	return startOn(t, env.OS("").Network, []kafka.Listener{listen(t, env.OS("").Network, "127.0.0.1:0")}, change...)
-}
-
-// startTLS is start with TLS.
-func startTLS(t testing.TB, config *tls.Config, change ...func(*kafka.Config)) *rig {
-	t.Helper()
-	ln := listen(t, env.OS("").Network, "127.0.0.1:0")
-	ln.TLS = config
-	return startOn(t, env.OS("").Network, []kafka.Listener{ln}, change...)
 }
 
 // listen opens a KAFKA listener.

@@ -42,10 +42,11 @@ type Server struct {
 	base     context.Context // ends after the connections; set by Run
 	draining chan struct{}   // closed when no further request is accepted
 
-	mu    sync.Mutex
-	conns map[*conn]struct{}
-	perIP map[string]int
-	wg    sync.WaitGroup // connections
+	mu      sync.Mutex
+	conns   map[*conn]struct{}
+	perIP   map[string]int
+	pending pendingLogins
+	wg      sync.WaitGroup // connections
 }
 
 // NewServer returns a server. It does nothing until Run is called. The configuration must be valid. Several servers may
@@ -63,6 +64,7 @@ func NewServer(cfg Config, backend Backend, clock env.Clock, log *slog.Logger, m
 		draining: make(chan struct{}),
 		conns:    map[*conn]struct{}{},
 		perIP:    map[string]int{},
+		pending:  pendingLogins{bySource: map[source][]*conn{}},
 	}
 	s.fetching.left.Store(cfg.FetchingBytesMax)
 	if cfg.LogLevel != nil {
@@ -94,7 +96,12 @@ func (s *Server) Run(ctx context.Context, listeners ...Listener) error {
 	loops.Go(func() { s.purgatory.run(work) })
 	failed := make(chan error, len(listeners))
 	for _, ln := range listeners {
+		s.metrics.addListener(ln)
 		loops.Go(func() { failed <- s.accept(work, ln) })
+		if ln.SASL != nil {
+			loops.Go(func() { ln.SASL.Run(work) })
+			loops.Go(func() { s.closeWithdrawn(work, ln.Name) })
+		}
 	}
 
 	var err error
@@ -118,11 +125,9 @@ func (s *Server) Run(ctx context.Context, listeners ...Listener) error {
 // drain waits at most ShutdownMax until all connections have answered their pending requests. Then it closes the
 // remaining connections.
 func (s *Server) drain() {
-	s.mu.Lock()
-	for c := range s.conns {
+	for _, c := range s.connections() {
 		c.stopReading()
 	}
-	s.mu.Unlock()
 	s.purgatory.drain()
 
 	done := make(chan struct{})
@@ -137,10 +142,8 @@ func (s *Server) drain() {
 		return
 	case <-timer.C:
 	}
-	s.mu.Lock()
-	for c := range s.conns {
+	for _, c := range s.connections() {
 		c.close(reasonShutdown)
 	}
-	s.mu.Unlock()
 	<-done
 }

@@ -5,7 +5,7 @@ import (
 )
 
 // handler processes a request. It runs on the goroutine that reads the connection, so it must not block. There are
-// two exceptions: a call of forward blocks while too many forwarded requests are in progress, and a Produce request
+// three exceptions: a login blocks, forward blocks while too many forwarded requests are in progress, and a Produce request
 // blocks while the transaction coordinator verifies its transaction. The handler must
 // ensure that the request is answered exactly once.
 type handler func(*Server, *request)
@@ -59,7 +59,7 @@ func newTable() table {
 		{key: int16(kmsg.SyncGroup), min: 0, max: 5, advertisedMin: 0, parks: true, handle: (*Server).coordinate},
 		{key: int16(kmsg.DescribeGroups), min: 0, max: 6, advertisedMin: 0, serial: true, handle: (*Server).coordinate},
 		{key: int16(kmsg.ListGroups), min: 0, max: 5, advertisedMin: 0, serial: true, handle: (*Server).coordinate},
-		{key: int16(kmsg.SASLHandshake), min: 0, max: 1, advertisedMin: 0, handle: (*Server).saslHandshake},
+		{key: int16(kmsg.SASLHandshake), min: 0, max: 1, advertisedMin: 0, serial: true, handle: (*Server).saslHandshake},
 		{key: int16(kmsg.ApiVersions), min: 0, max: 4, advertisedMin: 0, handle: (*Server).apiVersions},
 		{key: int16(kmsg.CreateTopics), min: 2, max: 7, advertisedMin: 2, forwarded: true, serial: true, handle: (*Server).createTopics},
 		{key: int16(kmsg.DeleteTopics), min: 1, max: 6, advertisedMin: 1, forwarded: true, serial: true, handle: (*Server).deleteTopics},
@@ -74,7 +74,7 @@ func newTable() table {
 		{key: int16(kmsg.DescribeConfigs), min: 1, max: 4, advertisedMin: 1, serial: true, handle: (*Server).describeConfigs},
 		{key: int16(kmsg.AlterConfigs), min: 0, max: 2, advertisedMin: 0, forwarded: true, serial: true, handle: (*Server).alterConfigs},
 		{key: int16(kmsg.DescribeLogDirs), min: 1, max: 4, advertisedMin: 1, serial: true, handle: (*Server).describeLogDirs},
-		{key: int16(kmsg.SASLAuthenticate), min: 0, max: 2, advertisedMin: 0, handle: (*Server).saslAuthenticate},
+		{key: int16(kmsg.SASLAuthenticate), min: 0, max: 2, advertisedMin: 0, serial: true, handle: (*Server).saslAuthenticate},
 		{key: int16(kmsg.CreatePartitions), min: 0, max: 3, advertisedMin: 0, forwarded: true, serial: true, handle: (*Server).createPartitions},
 		{key: int16(kmsg.DeleteGroups), min: 0, max: 2, advertisedMin: 0, handle: (*Server).coordinate},
 		{key: int16(kmsg.ElectLeaders), min: 0, max: 2, advertisedMin: 0, forwarded: true, serial: true, handle: (*Server).electLeaders},

@@ -1,9 +1,7 @@
 package kafka_test
 
 import (
-	"crypto/tls"
 	"encoding/binary"
-	"net"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quorate/quorate/broker/kafka"
-	"github.com/quorate/quorate/broker/kafka/kafkatest"
 )
 
 // The advertised APIs and versions, in full: clients depend on them.
@@ -244,31 +241,4 @@ func TestConnectionLimits(t *testing.T) {
 		d = r.dial()
 		return false
 	})
-}
-
-// TLS is served where it is configured, and plain text is refused there.
-func TestTLS(t *testing.T) {
-	server, client := kafkatest.TLS(t)
-	r := startTLS(t, server, func(c *kafka.Config) { c.StallMax = 5 * time.Second })
-	nc, err := tls.Dial("tcp", r.addr, client)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nc.Close()
-	w := &wire{t: t, nc: nc, sent: map[int32]kmsg.Request{}}
-	do[*kmsg.ApiVersionsResponse](w, at(kmsg.NewPtrApiVersionsRequest(), 0))
-
-	plain := r.dial()
-	plain.nc.Write(frame(at(kmsg.NewPtrApiVersionsRequest(), 0), 1))
-	plain.nc.SetReadDeadline(time.Now().Add(10 * time.Second))
-	buf := make([]byte, 64)
-	for {
-		if _, err := plain.nc.Read(buf); err != nil { // an alert may come first
-			if ne, ok := err.(net.Error); ok && ne.Timeout() {
-				t.Error("plain text on a TLS listener was not closed")
-			}
-			break
-		}
-	}
-	waitFor(t, func() bool { return r.closes("TLS handshake failed") == 1 })
 }

@@ -52,14 +52,14 @@ func (w *writer) next() (*request, bool) {
 func (w *writer) collect(r *request) bool {
 	for {
 		w.batch = append(w.batch, r)
+		if r.answer.append != nil {
+			r.answer.append(&w.out)
+		}
 		if r.answer.hangUp != "" {
 			if w.flush() {
 				w.c.close(r.answer.hangUp)
 			}
 			return false
-		}
-		if r.answer.append != nil {
-			r.answer.append(&w.out)
 		}
 		if len(w.out.buf) >= flushBytes {
 			return true

@@ -247,6 +247,13 @@ func (b *Backend) tell(id image.PartitionID) {
 	f(id)
 }
 
+// Replay applies records to the image.
+func (b *Backend) Replay(records ...*metadatapb.Record) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.replay(records...)
+}
+
 func (b *Backend) replay(records ...*metadatapb.Record) {
 	d := b.im.Fork()
 	for _, r := range records {

@@ -12,8 +12,10 @@ var KafkaKeys = []struct {
 	Class      Class
 	Why, Names string
 }{
-	{Refused, "connections are not encrypted or authenticated", `
-		sasl. security. delegation.token. password.encoder. principal.builder.class connections.max.reauth.ms`},
+	{Refused, "there is no JAAS, Kerberos or plug-in; create users with quorate user create", `
+		sasl. security. password.encoder. principal.builder.class`},
+	{Refused, "nodes authenticate with certificates, see node.security.protocol", `sasl.mechanism.`},
+	{Refused, "there are no delegation tokens", `delegation.token.`},
 	{Refused, "policies and quotas would not be enforced", `
 		alter.config.policy. create.topic.policy. client.quota. max.connection.creation.rate max.connections.per.ip.overrides`},
 	{Refused, "references in values are not resolved", `config.providers`},
@@ -27,7 +29,7 @@ var KafkaKeys = []struct {
 		fetch.max.bytes max.incremental.fetch.session.cache.slots max.request.partition.size.limit queued.max.
 		replica.fetch. replica.socket. socket.`},
 	{NoEffect, "it has a fixed value", `
-		connection.failed.authentication.delay.ms controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms
+		controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms
 		controller.performance. controller.quorum.append.linger.ms controller.quorum.election.backoff.max.ms controller.quorum.fetch.
 		controller.quorum.request.timeout.ms controller.quorum.retry.backoff.ms controller.socket.timeout.ms
 		initial.broker.registration.timeout.ms internal. leader.imbalance.per.broker.percentage log.dir.failure.timeout.ms
@@ -49,7 +51,8 @@ var KafkaKeys = []struct {
 	{NoEffect, "there are no share groups", `errors.deadletterqueue. share.`},
 	{NoEffect, "transactions have fixed limits here", `add.partitions.to.txn. transaction.`},
 	{NoEffect, "there is no tiered storage", `follower.fetch.last.tiered.offset.enable remote.`},
-	{NoEffect, "there are no quotas", `alter.log.dirs.replication.quota. controller.quota. quota. replication.quota.`},
+	{NoEffect, "replication is not throttled", `alter.log.dirs.replication.quota. replication.quota.`},
+	{NoEffect, "a client may use 10 seconds of its quota at once", `controller.quota. quota.`},
 	{NoEffect, "there is one data directory", `cordoned.log.dirs`},
 	{NoEffect, "waiting requests are not kept in a purgatory", `
 		delete.records.purgatory. fetch.purgatory. producer.purgatory.`},

@@ -19,7 +19,9 @@ var differs = map[string]string{
 	"controller.quorum.election.timeout.ms": "a shorter failover of controllers",
 	"log.dirs":                              "the data directory has no default",
 	"listeners":                             "listeners have no default",
-	"listener.security.protocol.map":        "only PLAINTEXT is supported",
+	"listener.security.protocol.map":        "a listener with the name of a protocol needs no entry",
+	"sasl.enabled.mechanisms":               "GSSAPI is not supported",
+	"connections.max.reauth.ms":             "sessions end by default",
 	"metadata.max.retention.bytes":          "it limits the history, which operators read",
 }
 
@@ -111,7 +113,7 @@ func TestCheck(t *testing.T) {
 		{"log.cleaner.io.max.bytes.per.second", "1e300", ""},
 		{"log.cleaner.enable", "false", "must be true: compacted topics are always compacted"},
 		{"ssl.keystore.type", "JKS", "must be PEM: " + settings.ConvertToPEM},
-		{"listener.name.client.sasl.enabled.mechanisms", "PLAIN", "cannot be set: connections are not encrypted or authenticated"},
+		{"listener.name.client.plain.sasl.jaas.config", "x", "cannot be set: there is no JAAS, Kerberos or plug-in; create users with quorate user create"},
 		{"num.io.threads", "8", ""},
 	} {
 		s, ok := settings.Find(c.name)

@@ -50,6 +50,11 @@ func (c *Config) needsAuthorization() string {
 			return key + " is set"
 		}
 	}
+	for _, l := range c.clientListeners() {
+		if c.identifiesClients(l.Name) {
+			return "listener " + l.Name + " authenticates its clients"
+		}
+	}
 	if c.nodesHaveTLS() {
 		return "the GRPC listener accepts the certificates of users"
 	}

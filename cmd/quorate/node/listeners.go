@@ -8,19 +8,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/quorate/quorate/broker"
 	"github.com/quorate/quorate/fsm/image"
 )
 
 // predefined are the listeners that need no entry in listener.security.protocol.map.
 var predefined = []string{KafkaListener, GRPCListener, RaftListener, HTTPListener}
-
-// plaintext is the only supported security protocol.
-const plaintext = "PLAINTEXT"
-
-// encrypted are the security protocols of Kafka that are not supported. A listener with one of these names has this
-// protocol, unless the configuration sets another one.
-var encrypted = []string{"SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 
 // kafkaNames maps the listener names in Apache Kafka's example files to the listener names of Quorate.
 var kafkaNames = map[string]string{"PLAINTEXT": KafkaListener, "CONTROLLER": GRPCListener}
@@ -90,7 +82,7 @@ func setProtocols(c *Config, v string) error {
 	c.Protocols = map[string]string{}
 	for _, entry := range splitList(v) {
 		name, protocol, _ := strings.Cut(entry, ":")
-		if protocol != plaintext && !slices.Contains(encrypted, protocol) {
+		if !slices.Contains(securityProtocols, protocol) {
 			return fmt.Errorf("%q is not NAME:PROTOCOL, for example EXTERNAL:PLAINTEXT", entry)
 		}
 		name, err := listenerName(name)
@@ -100,47 +92,12 @@ func setProtocols(c *Config, v string) error {
 		if own, ok := kafkaNames[name]; ok {
 			name = own
 		}
+		if name == HTTPListener && protocol != plaintext {
+			return fmt.Errorf("%q has no effect; use http.security.protocol", entry)
+		}
 		c.Protocols[name] = protocol
 	}
 	return nil
-}
-
-// checkProtocols returns an error if a listener has no security protocol, or a protocol with encrypted or authenticated
-// connections. The predefined listeners use PLAINTEXT by default. Their protocols are checked even if this node does not
-// have them, because it connects to those of other nodes. As in Kafka, other listeners need an entry in
-// listener.security.protocol.map.
-func (c *Config) checkProtocols() error {
-	names := slices.Clone(predefined)
-	for _, l := range c.Listeners {
-		names = append(names, l.Name)
-	}
-	for _, name := range names {
-		protocol := c.Protocols[name]
-		switch {
-		case protocol != "":
-		case slices.Contains(predefined, name):
-			protocol = plaintext
-		case slices.Contains(encrypted, name):
-			protocol = name
-		default:
-			return fmt.Errorf("listeners: %s has no security protocol; add %s:PLAINTEXT to listener.security.protocol.map", name, name)
-		}
-		if protocol != plaintext {
-			return fmt.Errorf("listener.security.protocol.map: %s:%s: must be %s:PLAINTEXT: connections are not encrypted or authenticated", name, protocol, name)
-		}
-	}
-	return nil
-}
-
-// clientListeners returns the listeners for Kafka clients.
-func (c *Config) clientListeners() []broker.ClientListener {
-	var out []broker.ClientListener
-	for _, l := range c.Listeners {
-		if image.IsClientListener(l.Name) {
-			out = append(out, broker.ClientListener{Name: l.Name, Address: Address(l)})
-		}
-	}
-	return out
 }
 
 // addListeners adds the listeners that a Kafka configuration does not have. A broker gets a GRPC listener, whose port

@@ -29,6 +29,9 @@ func (o RunOptions) services(id Identity) ([]service, error) {
 		cfg.Kafka.ConnectionsPerAddressMax = min(o.files.kafka, int(o.Config.Values().Int("max.connections.per.ip")))
 		cfg.GRPCConnectionsMax, cfg.Logs.OpenFilesMax = o.files.grpc, o.files.logFiles
 		var err error
+		if cfg.ClientListeners, err = o.brokerListeners(); err != nil {
+			return nil, err
+		}
 		if b, err = broker.New(cfg, o.Env, o.Logger); err != nil {
 			return nil, err
 		}
@@ -135,8 +138,8 @@ func (c *Config) broker(id Identity, directory image.UUID) broker.Config {
 	grpc, _ := c.Listener(GRPCListener)
 	cfg := broker.DefaultConfig()
 	cfg.ClusterID, cfg.ID, cfg.DirectoryID, cfg.LogDir, cfg.Rack = id.ClusterID, id.NodeID, directory, c.DataDir, c.Rack
-	cfg.ClientListeners, cfg.GRPCAddress = c.clientListeners(), Address(grpc)
-	cfg.Listeners, cfg.Controllers = c.AdvertisedListeners, c.BootstrapServers
+	cfg.GRPCAddress = Address(grpc)
+	cfg.Listeners, cfg.Controllers = c.registeredListeners(), c.BootstrapServers
 	v := c.Values()
 	cfg.HeartbeatInterval, cfg.SessionTimeout = v.Duration("broker.heartbeat.interval.ms"), v.Duration("broker.session.timeout.ms")
 	cfg.LagTimeMax = v.Duration("replica.lag.time.max.ms")

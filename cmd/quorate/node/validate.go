@@ -39,7 +39,7 @@ func (c *Config) validateListeners() error {
 	if c.kafkaNames {
 		c.addListeners()
 	}
-	if err := c.checkProtocols(); err != nil {
+	if err := c.checkClientListeners(); err != nil {
 		return err
 	}
 	for _, need := range []struct {

@@ -9,7 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/broker/quota"
 	"github.com/quorate/quorate/broker/sasl"
+	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/security/certs"
 )
@@ -51,6 +53,13 @@ type conn struct {
 	// session is the result of the last SASL login, or nil.
 	session atomic.Pointer[sasl.Session]
 
+	// quotas are the quotas of the last request. Only the reading goroutine uses the field.
+	quotas *quota.Client
+	// throttledUntil is the time in ticks before which the next request is not read, or 0.
+	throttledUntil atomic.Int64
+	// rejectAfter is set if the connection exceeds the quota of its address. It is closed after this time (KIP-612).
+	rejectAfter time.Duration
+
 	// pending is the number of unanswered requests. active is the time when pending last changed, in ticks.
 	pending atomic.Int64
 	active  atomic.Int64
@@ -73,6 +82,12 @@ func newConn(ctx context.Context, s *Server, ln Listener, nc net.Conn) *conn {
 // run serves the connection until it is closed.
 func (c *conn) run() {
 	defer c.cancel()
+	if c.rejectAfter > 0 {
+		c.warn(reasonRate, "action", "reuse connections, or raise connection_creation_rate")
+		env.Sleep(c.ctx, c.rejectAfter)
+		c.close(reasonRate)
+		return
+	}
 	if c.listener.hasLogin() {
 		c.loginTimer = time.AfterFunc(c.s.cfg.LoginMax, func() { c.close(reasonLoginTime) })
 		defer c.loginTimer.Stop()

@@ -39,9 +39,15 @@ func (s *Server) createPartitionsVia(ctx context.Context, r *request, req *kmsg.
 	results := map[string]*controllerpb.CreatePartitionsTopicResult{}
 	var failure error
 	if len(ask.Topics) > 0 {
+		before := s.backend.Metadata.Image()
 		answer, err := s.backend.Admin.CreatePartitions(ctx, r.caller, ask)
 		for _, t := range answer.GetTopics() {
 			results[t.GetName()] = t
+		}
+		for _, t := range ask.Topics {
+			if res := results[t.Name]; res != nil && res.GetError().GetCode() == 0 && !req.ValidateOnly {
+				r.countMutations(max(int(t.Count)-partitionCount(before, t.Name), 0))
+			}
 		}
 		failure = s.awaitChange(ctx, answer, err, req.ValidateOnly, anyDone(answer.GetTopics()))
 	}

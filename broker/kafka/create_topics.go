@@ -60,6 +60,7 @@ func (s *Server) createTopicsVia(ctx context.Context, r *request, req *kmsg.Crea
 	}
 	var unseen error
 	if failure == nil && done && !req.ValidateOnly {
+		r.countMutations(createdPartitions(answer))
 		unseen = s.settle(ctx, answer.GetMetadataOffset(), answer.GetUnfencedBrokers())
 	}
 	im := s.backend.Metadata.Image()
@@ -89,6 +90,16 @@ func (s *Server) createTopicsVia(ctx context.Context, r *request, req *kmsg.Crea
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp
+}
+
+// createdPartitions returns the number of partitions of the topics that the controller has created.
+func createdPartitions(answer *controllerpb.CreateTopicsResponse) (n int) {
+	for _, t := range answer.GetTopics() {
+		if t.GetError().GetCode() == 0 {
+			n += int(t.GetPartitions())
+		}
+	}
+	return n
 }
 
 // creatable converts one topic of a client's request for the controller. A count of -1 in Kafka's protocol becomes an

@@ -130,6 +130,7 @@ func (s *Server) askDelete(ctx context.Context, r *request, ask *controllerpb.De
 	if len(ask.Topics) == 0 {
 		return results
 	}
+	before := s.backend.Metadata.Image()
 	answer, err := s.backend.Admin.DeleteTopics(ctx, r.caller, ask)
 	if err != nil {
 		err = forwardError(err)
@@ -140,7 +141,10 @@ func (s *Server) askDelete(ctx context.Context, r *request, ask *controllerpb.De
 		if i < len(ask.Topics) { // in the order of the request
 			byKey[rowOf(ask.Topics[i]).key()] = res
 		}
-		done = done || res.GetError().GetCode() == 0
+		if res.GetError().GetCode() == 0 {
+			done = true
+			r.countMutations(partitionCount(before, res.GetName()))
+		}
 	}
 	var unseen error
 	if err == nil && done {

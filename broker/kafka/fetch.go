@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quorate/quorate/broker/quota"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/settings"
 )
@@ -161,7 +162,7 @@ func (f *fetchCall) readRequest(in *kmsg.FetchRequestTopicPartition) ReadRequest
 }
 
 func (f *fetchCall) bytesMax() int {
-	return min(max(int(f.req.MaxBytes), 0), f.s.cfg.FetchBytesMax)
+	return min(max(int(f.req.MaxBytes), 0), f.s.cfg.FetchBytesMax, f.r.quotas.Burst(quota.Fetch))
 }
 
 // isReady reports whether the response can be sent now.
@@ -231,7 +232,7 @@ func (f *fetchCall) answer() {
 func (f *fetchCall) append(out *output) (held int) {
 	h := &hints{s: f.s, im: f.s.backend.Metadata.Image(), listener: f.r.listener}
 	f.checkAgain(h.im)
-	resp := &fetchResponse{out: out, version: f.r.version}
+	resp := &fetchResponse{out: out, version: f.r.version, throttleMillis: f.r.throttleMillis}
 	resp.begin(f.r.correlationID, len(f.req.Topics))
 	left, item := f.bytesMax(), 0
 	for i := range f.req.Topics {
@@ -254,6 +255,7 @@ func (f *fetchCall) append(out *output) (held int) {
 		brokers = h.fetchBrokers()
 	}
 	resp.end(brokers)
+	f.r.quotas.Use(quota.Fetch, int64(resp.length())) // an excess delays the next Fetch request
 	return held
 }
 

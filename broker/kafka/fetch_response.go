@@ -14,8 +14,9 @@ const copiedRecordsMax = 64 << 10
 // sent from their files and are not copied into memory. [kmsg.FetchResponse.AppendTo] encodes the same bytes, but needs
 // all records in memory.
 type fetchResponse struct {
-	out     *output
-	version int16
+	out            *output
+	version        int16
+	throttleMillis int32
 	// size is the position in out.buf at which the length of the response must be written. records is the number of
 	// bytes that are sent from files and are not in out.buf.
 	size, records int
@@ -59,7 +60,7 @@ func (f *fetchResponse) begin(correlationID int32, topics int) {
 	f.out.buf = kbin.AppendInt32(f.out.buf, 0)
 	f.out.buf = kbin.AppendInt32(f.out.buf, correlationID)
 	f.appendNoTags()
-	f.out.buf = kbin.AppendInt32(f.out.buf, 0) // throttle time
+	f.out.buf = kbin.AppendInt32(f.out.buf, f.throttleMillis)
 	if f.version >= 7 {
 		f.out.buf = kbin.AppendInt16(f.out.buf, 0) // error
 		f.out.buf = kbin.AppendInt32(f.out.buf, 0) // session
@@ -172,5 +173,8 @@ func (f *fetchResponse) end(brokers []kmsg.FetchResponseBroker) {
 		const beforeBrokers = 4 + 2 + 4 + 1 // bytes of: throttle time, error, session, no topics
 		f.out.buf = append(f.out.buf, rest.AppendTo(nil)[beforeBrokers:]...)
 	}
-	kbin.AppendInt32(f.out.buf[f.size:f.size], int32(len(f.out.buf)-f.size-4+f.records))
+	kbin.AppendInt32(f.out.buf[f.size:f.size], int32(f.length()))
 }
+
+// length returns the number of bytes that follow the length field of the response.
+func (f *fetchResponse) length() int { return len(f.out.buf) - f.size - 4 + f.records }

@@ -61,6 +61,7 @@ func (s *Server) accept(ctx context.Context, ln Listener) error {
 // admit serves an accepted connection on a new goroutine. It closes the connection if there are too many.
 func (s *Server) admit(ctx context.Context, ln Listener, nc net.Conn) {
 	c := newConn(ctx, s, ln, nc)
+	c.rejectAfter = s.quotas.Connect(s.backend.Metadata.Image(), c.caller.Address)
 	if reason := s.add(c); reason != "" {
 		s.warnings.Warn(reason+addressOf(nc), "kafka connection refused", "peer", c.peer, "reason", reason,
 			"connectionsMax", s.cfg.ConnectionsMax, "connectionsPerAddressMax", s.cfg.ConnectionsPerAddressMax)
@@ -79,13 +80,13 @@ func (s *Server) admit(ctx context.Context, ln Listener, nc net.Conn) {
 // add counts a connection as open, or returns the reason for refusing it. At a limit, the connection replaces one that
 // has not logged in (see [pendingLogins]).
 func (s *Server) add(c *conn) (reason string) {
-	host := addressOf(c.nc)
+	host, isPending := addressOf(c.nc), c.listener.hasLogin() || c.rejectAfter > 0
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.perIP[host] >= s.cfg.ConnectionsPerAddressMax {
 		s.evictLocked(s.pending.bySource[c.source])
 	}
-	if len(s.conns) >= s.cfg.ConnectionsMax || c.listener.hasLogin() && s.pending.count >= s.cfg.LoginsMax {
+	if len(s.conns) >= s.cfg.ConnectionsMax || isPending && s.pending.count >= s.cfg.LoginsMax {
 		s.evictLocked(s.pending.largest())
 	}
 	switch {
@@ -95,7 +96,7 @@ func (s *Server) add(c *conn) (reason string) {
 		return reasonTooMany
 	case s.perIP[host] >= s.cfg.ConnectionsPerAddressMax:
 		return reasonTooManyOfAddress
-	case c.listener.hasLogin():
+	case isPending:
 		s.pending.add(c)
 	}
 	s.conns[c] = struct{}{}

@@ -35,6 +35,9 @@ func (s *Server) metadata(r *request) {
 	if names := s.toCreate(r, req); len(names) > 0 {
 		s.forward(r, autoCreateWaitMillis, func(ctx context.Context) {
 			errs := s.autoCreate(ctx, r.caller, names)
+			for name := range errs {
+				r.countMutations(partitionCount(s.backend.Metadata.Image(), name))
+			}
 			r.replyBy(func() kmsg.Response { return s.buildMetadata(r, req, errs) })
 		})
 		return

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/quorate/quorate/broker/quota"
 )
 
 // Reasons for closing a connection, for the log and the metrics.
@@ -28,6 +30,7 @@ const (
 	reasonEvicted          = "too many pending logins"
 	reasonExpired          = "session expired"
 	reasonWithdrawn        = "credential withdrawn"
+	reasonRate             = "connection rate exceeded"
 )
 
 // Results of logins in the metrics.
@@ -41,7 +44,7 @@ const (
 var reasons = [...]string{
 	reasonDone, reasonPeerClosed, reasonShutdown, reasonIdle, reasonStalled, reasonSize, reasonForeign, reasonMalformed,
 	reasonUnknownKey, reasonVersion, reasonTooMany, reasonTooManyOfAddress, reasonHandshake, reasonProduceFailed, reasonRecords,
-	reasonLogin, reasonLoginTime, reasonEvicted, reasonExpired, reasonWithdrawn,
+	reasonLogin, reasonLoginTime, reasonEvicted, reasonExpired, reasonWithdrawn, reasonRate,
 }
 
 // Metrics contains the metrics of one or more listeners.
@@ -49,6 +52,7 @@ type Metrics struct {
 	connections prometheus.Gauge
 	closes      *prometheus.CounterVec
 	logins      *prometheus.CounterVec
+	throttled   *prometheus.CounterVec
 	requests    *prometheus.HistogramVec
 }
 
@@ -61,6 +65,8 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Name: "quorate_kafka_connections_closed_total", Help: "Client connections closed or refused, by reason."}, []string{"reason"}),
 		logins: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "quorate_kafka_logins_total", Help: "Logins of clients with TLS or SASL, by listener and result."}, []string{"listener", "result"}),
+		throttled: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "quorate_kafka_throttle_seconds_total", Help: "Delays of clients that have exceeded a quota, by quota."}, []string{"quota"}),
 		requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "quorate_kafka_request_seconds", Help: "Time from a request's arrival until its answer was written, by API.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 10)}, []string{"api"}),
@@ -68,8 +74,11 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	for _, reason := range reasons {
 		m.closes.WithLabelValues(reason)
 	}
+	for _, kind := range []quota.Kind{quota.Produce, quota.Fetch, quota.RequestTime, quota.Mutations} {
+		m.throttled.WithLabelValues(kind.String())
+	}
 	if reg != nil {
-		reg.MustRegister(m.connections, m.closes, m.logins, m.requests)
+		reg.MustRegister(m.connections, m.closes, m.logins, m.throttled, m.requests)
 	}
 	return m
 }

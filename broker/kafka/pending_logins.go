@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// pendingLogins contains the connections that have not completed their TLS handshake or their first SASL login.
+// pendingLogins contains the connections that have not completed their TLS handshake or their first SASL login. It
+// also contains the connections that exceed a quota, until they are closed.
 //
 // Any peer can open such connections. If a limit rejected new connections, one peer could lock out all clients. So at a
 // limit, the server closes the oldest pending connection of the source that has the most of them.

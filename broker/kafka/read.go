@@ -20,7 +20,7 @@ import (
 // must be answered first.
 func (c *conn) read() string {
 	br := bufio.NewReaderSize(c.stream, readBufferBytes)
-	for {
+	for c.awaitThrottle() {
 		var size [4]byte
 		if reason, ok := c.readSize(br, &size); !ok {
 			return reason
@@ -40,6 +40,7 @@ func (c *conn) read() string {
 			return reason
 		}
 	}
+	return reasonDone
 }
 
 // readSize waits for the next request and reads its length into size. ok is false if there is no further request.
@@ -131,7 +132,7 @@ func (c *conn) readRequest(br *bufio.Reader, n int) (r *request, reason string) 
 	}
 	if h.version < e.min || h.version > e.max {
 		if h.key == int16(kmsg.ApiVersions) {
-			r = &request{header: h, entry: e, body: kmsg.NewPtrApiVersionsRequest()}
+			r = &request{header: h, conn: c, entry: e, body: kmsg.NewPtrApiVersionsRequest()}
 			return r, c.start(r, answerTooNew)
 		}
 		return nil, c.unserved(h, reasonVersion)
@@ -146,7 +147,7 @@ func (c *conn) readRequest(br *bufio.Reader, n int) (r *request, reason string) 
 	if err != nil {
 		return nil, c.malformed(h, err)
 	}
-	r = &request{header: h, entry: e, body: body}
+	r = &request{header: h, conn: c, entry: e, body: body, size: n, quotas: c.findQuotas(h)}
 	if reason = c.decode(r, rest); reason != "" {
 		return nil, reason
 	}
@@ -174,6 +175,7 @@ func (c *conn) decode(r *request, body []byte) (reason string) {
 			return reasonDone
 		}
 	}
+	defer r.countTime(r.startTime())
 	if err := decode(r.body, body); err != nil {
 		r.memory.release()
 		return c.malformed(r.header, err)
@@ -185,7 +187,7 @@ func (c *conn) decode(r *request, body []byte) (reason string) {
 func (c *conn) start(r *request, handle handler) string {
 	r.arrived = c.s.clock.Now()
 	r.metrics = c.s.metrics
-	r.conn, r.ctx = c, c.ctx
+	r.ctx = c.ctx
 	r.listener = c.listener.Name
 	r.ready = make(chan struct{})
 	r.caller = c.caller
@@ -204,6 +206,8 @@ func (c *conn) start(r *request, handle handler) string {
 	if av, ok := r.body.(*kmsg.ApiVersionsRequest); ok && isSoftwareName(av.ClientSoftwareName) && isSoftwareName(av.ClientSoftwareVersion) {
 		c.software = av.ClientSoftwareName + " " + av.ClientSoftwareVersion
 	}
+	r.countArrival()
+	defer r.countTime(r.startTime())
 	handle(c.s, r)
 	return ""
 }

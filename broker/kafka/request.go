@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quorate/quorate/broker/quota"
 	"github.com/quorate/quorate/internal/security"
 )
 
@@ -25,6 +26,11 @@ type request struct {
 	answered atomic.Bool
 	// guard holds the rights of the client. It is set before the handler runs.
 	guard guard
+	// quotas is nil if the cluster has none. size is the length of the request in bytes, and throttleMillis is the delay
+	// that its response reports.
+	quotas         *quota.Client
+	size           int
+	throttleMillis int32
 	// memory is the reservation for the decoded body. It is released when the response was sent or the connection has
 	// ended.
 	memory *reservation
@@ -63,7 +69,9 @@ func (r *request) reply(resp kmsg.Response) {
 // replyBy answers the request with a response that is built later, when the earlier responses were sent. So a
 // connection has at most one large response in memory.
 func (r *request) replyBy(build func() kmsg.Response) {
-	r.complete(answer{append: func(out *output) { out.buf = appendResponse(out.buf, r.correlationID, r.guard.finish(build())) }})
+	r.complete(answer{append: func(out *output) {
+		out.buf = appendResponse(out.buf, r.correlationID, r.addThrottleTime(r.guard.finish(build())))
+	}})
 }
 
 // replyNothing completes the request without a response.

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorate/quorate/broker/quota"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/loglimit"
@@ -31,6 +32,7 @@ type Server struct {
 	decoded       *byteBudget // for requests without an answer
 	fetching      fetchBudget
 	buffers       bufferPool
+	quotas        *quota.Manager
 	forwards      *forwarder
 	creating      autoCreation
 	offsetCommits offsetCommits
@@ -72,6 +74,7 @@ func NewServer(cfg Config, backend Backend, clock env.Clock, log *slog.Logger, m
 	}
 	s.metrics = m.forTable(&s.table)
 	s.purgatory = newPurgatory(clock)
+	s.quotas = quota.NewManager(clock)
 	s.forwards = newForwarder(cfg.ForwardedMax)
 	s.warnings = loglimit.New(log, clock.Now, warnInterval)
 	s.ineffective = loglimit.New(log, clock.Now, ineffectiveInterval)

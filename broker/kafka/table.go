@@ -97,7 +97,7 @@ func newTable() table {
 	for i := range t.entries {
 		e := &t.entries[i]
 		e.name = kmsg.NameForKey(e.key)
-		e.handle = authorized(e.handle)
+		e.handle = authorized(throttled(e.handle))
 		t.byKey[e.key] = e
 	}
 	return t

@@ -53,7 +53,9 @@ func (w *writer) collect(r *request) bool {
 	for {
 		w.batch = append(w.batch, r)
 		if r.answer.append != nil {
+			start := r.startTime()
 			r.answer.append(&w.out)
+			r.countTime(start)
 		}
 		if r.answer.hangUp != "" {
 			if w.flush() {

@@ -67,6 +67,9 @@ var KafkaKeys = []struct {
 func kafkaKey(name string) (Setting, bool) {
 	if rest, ok := strings.CutPrefix(name, listenerPrefix); ok {
 		_, rest, _ = strings.Cut(rest, ".")
+		for _, m := range mechanisms {
+			rest = strings.TrimPrefix(rest, m+".")
+		}
 		s, found := kafkaKey(rest)
 		if !found {
 			s = Setting{Class: NoEffect, Why: "settings apply to all listeners"}

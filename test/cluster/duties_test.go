@@ -209,7 +209,7 @@ func loseAndRegainABroker(o operator) {
 		o.t.Errorf("the metrics report %v offline replicas, want at least 3", n)
 	}
 	o.does("topic describe --unhealthy", 0, "under-replicated: broker 3 is fenced")
-	o.does("status", 1, "2 of 3 in service", "fenced brokers: 3 quorate broker list")
+	o.does("status", 1, "2 of 3 in service", "broker 3 is fenced quorate broker list")
 	o.does("check stop 2", 1, "no, node 2 must not be stopped now")
 	o.does("partition reassign orders-0 --replicas 1,3", 0)
 	o.does("partition reassignments", 0, "orders-0 ", " 1,3 ")

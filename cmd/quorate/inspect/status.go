@@ -181,8 +181,10 @@ func (s *Status) findProblems() {
 	if p := s.Partitions; p.Leaderless > 0 {
 		need("quorate topic describe --unhealthy", "partitions without a leader: %d", p.Leaderless)
 	}
-	if fenced := s.Fenced(); len(fenced) > 0 {
-		need("quorate broker list", "fenced brokers: %s", IDs(fenced))
+	if fenced := s.Fenced(); len(fenced) == 1 {
+		need("quorate broker list", "broker %d is fenced", fenced[0])
+	} else if len(fenced) > 1 {
+		need("quorate broker list", "brokers %s are fenced", IDs(fenced))
 	}
 	if p := s.Partitions; p.UnderReplicated > 0 {
 		need("quorate topic describe --unhealthy", "under-replicated partitions: %d", p.UnderReplicated)

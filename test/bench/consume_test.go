@@ -42,10 +42,10 @@ func BenchmarkConsume(b *testing.B) {
 	consumeAll(b, c)
 	var rates, costs Rounds
 	for b.Loop() {
-		before, began := brokerTime(b, c), time.Now()
+		before, began := nodeTime(b, c, c.IDs("broker")...), time.Now()
 		consumeAll(b, c)
 		rate := consumedRecords / time.Since(began).Seconds()
-		cost := (brokerTime(b, c) - before) / consumedRecords
+		cost := (nodeTime(b, c, c.IDs("broker")...) - before) / consumedRecords
 		began = time.Now()
 		bare := copyToSocket(b, segments) / consumedRecords
 		rates.Add(rate, consumedRecords/time.Since(began).Seconds())
@@ -112,11 +112,11 @@ func consumeAll(b *testing.B, c *cluster.Cluster, opts ...kgo.Opt) float64 {
 	return float64(consumedRecords-first) / time.Since(began).Seconds()
 }
 
-// brokerTime returns the processor time that all brokers have used, in microseconds.
-func brokerTime(b *testing.B, c *cluster.Cluster) float64 {
+// nodeTime returns the processor time that the nodes have used together, in microseconds.
+func nodeTime(b *testing.B, c *cluster.Cluster, ids ...int) float64 {
 	b.Helper()
 	sum := 0
-	for _, id := range c.IDs("broker") {
+	for _, id := range ids {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.Node(b, id).PID))
 		if err != nil {
 			b.Fatal(err)

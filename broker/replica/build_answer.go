@@ -35,7 +35,7 @@ func (s *Server) collect(session *session, a *answer, bytesMax int) {
 		r := s.source.ReadForReplica(p.id, session.readRequest(p, limit, a.bytes == 0))
 		r.refuseOversized(p.position.GetFetchOffset())
 		p.unrecorded = false
-		if !r.isUrgent() && r.LogEndOffset > p.position.GetFetchOffset() && a.bytes > 0 {
+		if !r.isUrgent() && !r.Throttled && r.LogEndOffset > p.position.GetFetchOffset() && a.bytes > 0 {
 			session.putBack(p)
 			a.full = true
 			return

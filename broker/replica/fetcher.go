@@ -27,7 +27,7 @@ type fetcher struct {
 	unsent []*follow
 	// forgotten contains the partitions that the next request must remove from the leader's session.
 	forgotten []image.PartitionID
-	// delayed contains the partitions that wait after an error, ordered by the time of the next attempt.
+	// delayed contains the partitions that wait after an error or are throttled, ordered by the time of the next attempt.
 	delayed delays
 }
 
@@ -139,14 +139,22 @@ func (f *fetcher) leaveSession(p *follow) {
 
 // delay pauses the fetch of a partition after an error. The pause doubles with each successive error.
 func (f *fetcher) delay(p *follow, failure error) {
-	f.leaveSession(p)
 	f.note(p, failure)
 	before := p.backoff
 	p.backoff = min(max(2*p.backoff, f.manager.cfg.BackoffMin), f.manager.cfg.BackoffMax)
 	if before < p.backoff && p.backoff == f.manager.cfg.BackoffMax {
 		f.manager.logger.Warn("replica fetch fails repeatedly", "partition", p.Partition, "leader", p.Leader, "offset", p.offset, "error", failure)
 	}
-	p.status, p.due = StatusDelayed, f.manager.clock.Now().Add(p.backoff)
+	f.pause(p, p.backoff)
+}
+
+// throttlePause is the time between two checks whether a throttled partition may be fetched again.
+const throttlePause = 200 * time.Millisecond
+
+// pause removes a partition from the leader's session for a time.
+func (f *fetcher) pause(p *follow, d time.Duration) {
+	f.leaveSession(p)
+	p.status, p.due = StatusDelayed, f.manager.clock.Now().Add(d)
 	heap.Push(&f.delayed, p)
 }
 
@@ -174,6 +182,10 @@ func (f *fetcher) resume() time.Duration {
 			return wait
 		}
 		heap.Pop(&f.delayed)
+		if p.Replica.Throttle(0) {
+			f.pause(p, throttlePause)
+			continue
+		}
 		p.status = StatusFetching
 		p.locate()
 		f.resend(p)

@@ -113,6 +113,9 @@ func (f *fetcher) advance(p *follow, e *brokerpb.FetchedPartition) {
 		p.logStart = leader
 		f.resend(p) // the leader may wait until this replica has deleted the records
 	}
+	if bytes := len(e.GetRecords()); bytes > 0 && p.Replica.Throttle(bytes) {
+		f.pause(p, throttlePause)
+	}
 }
 
 // moved handles the result of an operation that should have changed the log. what is the name of the operation, and err

@@ -192,3 +192,5 @@ func (l *memLog) String() string {
 }
 
 var _ replica.Replica = (*memLog)(nil)
+
+func (*memLog) Throttle(int) bool { return false }

@@ -39,6 +39,8 @@ type Replica interface {
 	FollowHighWatermark(leader int64)
 	// AdvanceLogStart applies the leader's log start. It may remove segments.
 	AdvanceLogStart(offset int64) error
+	// Throttle counts fetched bytes, and reports whether the next fetch must wait because of a rate limit (KIP-73).
+	Throttle(bytes int) bool
 }
 
 // Assignment describes from which leader a partition is fetched.
@@ -61,7 +63,7 @@ const (
 	// StatusNone means that the partition is not fetched.
 	StatusNone Status = iota
 	StatusFetching
-	// StatusDelayed means that the last attempt has failed. It will be repeated after a pause.
+	// StatusDelayed means that the last attempt has failed or has exceeded a rate limit. The next one follows after a pause.
 	StatusDelayed
 	// StatusFailed means that fetching has stopped after an error. It starts again only if the partition is added
 	// again.

@@ -49,6 +49,8 @@ type FetchResult struct {
 	Diverging *partition.EpochEnd
 	// Records contains whole batches. The caller must not change the bytes.
 	Records []byte
+	// Throttled is set if records were left out because of a rate limit. The next sweep reads the partition again.
+	Throttled bool
 }
 
 // isUrgent reports whether the result contains records, an error or a divergence, and not only new offsets.

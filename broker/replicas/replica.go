@@ -51,6 +51,8 @@ type deps struct {
 	appended func(image.PartitionID)
 	metrics  *metrics
 	slog     *slog.Logger
+	// sent and received limit the replication of throttled replicas, as leader and as follower.
+	sent, received throttle
 }
 
 func newReplica(id image.PartitionID, lg *log.Log, deps *deps) *Replica {

@@ -27,6 +27,9 @@ func (r *Replica) readForReplica(q replica.FetchRequest) replica.FetchResult {
 	if err != nil {
 		return refuse(out, err)
 	}
+	if out.Throttled = q.FetchOffset < v.End && r.throttleLeader(q.Replica, 0); out.Throttled {
+		q.BytesMax, q.OneBatch = 0, false
+	}
 	found, records, err := r.read(v, kafka.ReadRequest{
 		Offset: q.FetchOffset, CurrentLeaderEpoch: q.LeaderEpoch, LastFetchedEpoch: q.LastFetchedEpoch,
 		LeaderOnly: true, BytesMax: q.BytesMax, OneBatch: q.OneBatch,
@@ -43,6 +46,7 @@ func (r *Replica) readForReplica(q replica.FetchRequest) replica.FetchResult {
 		if out.Records, err = records.Bytes(); err != nil {
 			return refuse(out, logError(err))
 		}
+		r.throttleLeader(q.Replica, len(out.Records))
 	}
 	if !q.Counts {
 		return out

@@ -191,9 +191,11 @@ var Node = inScope(File, []Setting{
 	{Name: "http.pprof.enable", Type: Boolean, Default: "false",
 		Doc: "Whether the HTTP listener serves Go's profiles under /debug/pprof."},
 
-	{Name: "leader.replication.throttled.rate", Scope: Cluster | Broker, Type: Long, Class: NoEffect, Why: "replication is not throttled"},
-	{Name: "follower.replication.throttled.rate", Scope: Cluster | Broker, Type: Long, Class: NoEffect, Why: "replication is not throttled"},
-	{Name: "replica.alter.log.dirs.io.max.bytes.per.second", Scope: Cluster | Broker, Type: Long, Class: NoEffect, Why: "replication is not throttled"},
+	{Name: "leader.replication.throttled.rate", Scope: Cluster | Broker, Type: Long,
+		Doc: "Bytes per second that a broker sends to followers outside the ISR, for all leader.replication.throttled.replicas together."},
+	{Name: "follower.replication.throttled.rate", Scope: Cluster | Broker, Type: Long,
+		Doc: "Bytes per second that a broker fetches while it is outside the ISR, for all follower.replication.throttled.replicas together."},
+	{Name: "replica.alter.log.dirs.io.max.bytes.per.second", Scope: Cluster | Broker, Type: Long, Class: NoEffect, Why: "a broker has one data directory"},
 
 	{Name: "delete.topic.enable", Type: Boolean, Default: "true", Class: Refused, Why: "topics can always be deleted"},
 	{Name: "log.cleaner.enable", Type: Boolean, Default: "true", Class: Refused, Why: "compacted topics are always compacted"},

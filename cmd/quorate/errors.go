@@ -206,7 +206,11 @@ func (f *failure) json() object {
 }
 
 // printError prints an error to stderr.
-func (a *app) printError(f *failure) { fmt.Fprintf(a.stderr, "error: %v\n", f) }
+func (a *app) printError(f *failure) {
+	for line := range strings.SplitSeq("error: "+f.Error(), "\n") {
+		fmt.Fprintln(a.stderr, a.printable(line))
+	}
+}
 
 // finishRead prints the JSON document of a read command, with the first error that the command has printed, or nil. The
 // returned error has the exit code of that error. With text output, o is not printed.
@@ -225,5 +229,5 @@ func (a *app) finishRead(o object, first *failure) error {
 
 // warn prints a warning to stderr.
 func (a *app) warn(format string, args ...any) {
-	fmt.Fprintf(a.stderr, "warning: "+format+"\n", args...)
+	fmt.Fprintln(a.stderr, "warning:", a.printable(fmt.Sprintf(format, args...)))
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"regexp"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -27,7 +28,13 @@ func (a *app) newTable(columns []string, wide ...string) *table {
 
 // row adds a row. cells must contain a value for every column, also for the wide columns. An empty cell is printed as
 // "-".
-func (t *table) row(cells ...string) { t.rows = append(t.rows, cells[:t.columns]) }
+func (t *table) row(cells ...string) {
+	row := make([]string, t.columns)
+	for i := range row {
+		row[i] = t.a.printable(cells[i])
+	}
+	t.rows = append(t.rows, row)
+}
 
 // print writes the table, or nothing if it has no rows below its header.
 func (t *table) print() {
@@ -59,12 +66,31 @@ var colorCodes = regexp.MustCompile("\x1b\\[[0-9]*m")
 // width returns the number of characters in s without color codes.
 func width(s string) int { return utf8.RuneCountInString(colorCodes.ReplaceAllString(s, "")) }
 
+const (
+	colorRed = "\x1b[31m"
+	colorEnd = "\x1b[0m"
+)
+
+// unprintable matches a color code, a character that controls the terminal or the direction of text, or an invalid byte.
+var unprintable = regexp.MustCompile(colorCodes.String() + `|[\p{Cc}\p{Cf}\x{FFFD}]`)
+
+// printable replaces control characters with Go's escape sequences, because clients choose names such as group ids. It
+// keeps the color of alert.
+func (a *app) printable(s string) string {
+	return unprintable.ReplaceAllStringFunc(s, func(match string) string {
+		if a.color && (match == colorRed || match == colorEnd) {
+			return match
+		}
+		return strings.Trim(strconv.Quote(match), `"`)
+	})
+}
+
 // alert returns s in red if the output is a terminal with color.
 func (a *app) alert(s string) string {
 	if !a.color || s == "" {
 		return s
 	}
-	return "\x1b[31m" + s + "\x1b[0m"
+	return colorRed + s + colorEnd
 }
 
 // printOffset prints the metadata offset of the data that was read. It prints nothing without -o wide.

@@ -44,4 +44,7 @@ func nonNil(in []int32) []int32 {
 	return in
 }
 
-func (a *app) printf(format string, args ...any) { fmt.Fprintf(a.stdout, format+"\n", args...) }
+// printf prints one line. Control characters are escaped.
+func (a *app) printf(format string, args ...any) {
+	fmt.Fprintln(a.stdout, a.printable(fmt.Sprintf(format, args...)))
+}

@@ -79,6 +79,7 @@ func New(cfg Config) (*Console, error) {
 	c.mux.HandleFunc("GET /topics/{topic}/{partition}", c.page("partition", c.partition))
 	c.mux.HandleFunc("GET /groups", c.page("groups", c.groups))
 	c.mux.HandleFunc("GET /groups/{group}", c.page("group", c.group))
+	c.mux.HandleFunc("GET /group", c.page("group", c.group))
 	c.mux.HandleFunc("GET /timeline", c.page("timeline", c.timeline))
 	if cfg.Faults != nil {
 		c.mux.HandleFunc("GET /inject", c.page("faults", c.faults))

@@ -94,10 +94,10 @@ func (s *faultState) buttons(id int) []button {
 
 // linkFaults contains the faults between two nodes of which the user selects one. A click on a connection injects it.
 var linkFaults = []linkFault{
-	{"cut", "cut it", chaos.Fault{Kind: chaos.Cut}},
-	{"one-way", "cut it in one direction", chaos.Fault{Kind: chaos.Cut, OneWay: true}},
-	{"delay", "delay it by 0.2 s", chaos.Fault{Kind: chaos.Delay, Delay: 200 * time.Millisecond}},
-	{"drop", "close it again and again", chaos.Fault{Kind: chaos.Drop}},
+	{"cut", "Cut", chaos.Fault{Kind: chaos.Cut}},
+	{"one-way", "Cut from row to column", chaos.Fault{Kind: chaos.Cut, OneWay: true}},
+	{"delay", "Delay by 0.2 s", chaos.Fault{Kind: chaos.Delay, Delay: 200 * time.Millisecond}},
+	{"drop", "Drop repeatedly", chaos.Fault{Kind: chaos.Drop}},
 }
 
 type linkFault struct {
@@ -155,9 +155,9 @@ func (c *Console) faults(q *query) (string, any, error) {
 	}
 	for _, n := range s.Nodes {
 		node := strconv.Itoa(n.ID)
-		row := faultNode{ID: n.ID, Role: roleOf(n), State: processBadge(n.State), Process: s.buttons(n.ID)}
+		row := faultNode{ID: n.ID, Role: roleOf(n), State: s.badge(n), Process: s.buttons(n.ID)}
 		if n.State != chaos.Ended {
-			row.Process = append(row.Process, newButton("Cut off", "Cut node "+node+" off from all others", chaos.Fault{Kind: chaos.Cut, Node: node, Peer: chaos.Everyone}),
+			row.Process = append(row.Process, s.cutButton(node),
 				newButton("Wipe", "Restart node "+node+" without its data", chaos.Fault{Kind: chaos.Wipe, Node: node}))
 		}
 		if slices.ContainsFunc(s.Faults, func(f chaos.Fault) bool {
@@ -198,7 +198,7 @@ func (s *faultState) link(a, b int, k linkFault) faultLink {
 	}
 	f := k.fault
 	f.Node, f.Peer = node, peer
-	button := newButton("–", "Inject the fault: "+faultText(f), f)
+	button := newButton("ok", "Inject the fault: "+faultText(f), f)
 	return faultLink{Button: &button}
 }
 
@@ -213,25 +213,49 @@ func roleOf(n chaos.Node) string {
 	return strings.Join(roles, " and ")
 }
 
-func processBadge(s chaos.State) badge {
-	switch s {
-	case chaos.Running:
-		return badge{"ok", string(s)}
-	case chaos.Paused:
-		return badge{"warn", string(s)}
-	}
-	return badge{"bad", string(s)}
+// cutOff returns the fault that cuts all connections of a node.
+func cutOff(node string) chaos.Fault {
+	return chaos.Fault{Kind: chaos.Cut, Node: node, Peer: chaos.Everyone}
 }
 
-// faultText returns a fault in words, for example "cut 1 and 2".
+// cutButton returns the button that cuts a node off, or that reconnects it.
+func (s *faultState) cutButton(node string) button {
+	if undo, _ := cutOff(node).Undo(); slices.Contains(s.Faults, cutOff(node)) {
+		return newButton("Reconnect", "Reconnect node "+node, undo)
+	}
+	return newButton("Cut off", "Cut node "+node+" off from all others", cutOff(node))
+}
+
+// badge returns the state of a node. It is green only if no fault names the node.
+func (s *faultState) badge(n chaos.Node) badge {
+	node := strconv.Itoa(n.ID)
+	switch {
+	case n.State == chaos.Ended:
+		return badge{"bad", string(n.State)}
+	case n.State == chaos.Paused:
+		return badge{"warn", string(n.State)}
+	case slices.Contains(s.Faults, cutOff(node)):
+		return badge{"bad", "cut off"}
+	case slices.ContainsFunc(s.Faults, func(f chaos.Fault) bool { return f.Node == node || f.Peer == node }):
+		return badge{"warn", "has a fault"}
+	}
+	return badge{"ok", string(n.State)}
+}
+
+// faultText returns a fault in words, for example "cut the connection between 1 and 2".
 func faultText(f chaos.Fault) string {
-	text := string(f.Kind) + " " + f.Node
-	if f.Peer != "" {
-		between := " and "
-		if f.OneWay {
-			between = " to "
-		}
-		text += between + strings.Replace(f.Peer, chaos.Everyone, "all others", 1)
+	text := string(f.Kind)
+	switch {
+	case f.Peer == "":
+		text += " node " + f.Node
+	case f.Peer == chaos.Everyone && f.OneWay:
+		text += " all data from node " + f.Node
+	case f.Peer == chaos.Everyone:
+		text += " all connections of node " + f.Node
+	case f.OneWay:
+		text += " the data from " + f.Node + " to " + f.Peer
+	default:
+		text += " the connection between " + f.Node + " and " + f.Peer
 	}
 	if f.Delay > 0 {
 		text += " by " + f.Delay.String()

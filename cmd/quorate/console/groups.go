@@ -121,7 +121,14 @@ func (c *Console) groups(q *query) (string, any, error) {
 	return "Groups", d, nil
 }
 
-func groupURL(name string) string { return "/groups/" + url.PathEscape(name) }
+// groupURL returns the address of a group's page. A name such as ".." or "/" cannot be part of a path.
+func groupURL(name string) string {
+	switch name {
+	case "", ".", "..", "/":
+		return "/group?name=" + url.QueryEscape(name)
+	}
+	return "/groups/" + url.PathEscape(name)
+}
 
 func readGroup(ctx context.Context, client *kadm.Client, name string) (*inspect.Group, error) {
 	g, err := inspect.DescribeGroup(ctx, client, name)
@@ -153,6 +160,9 @@ func (c *Console) group(q *query) (string, any, error) {
 		return "", nil, err
 	}
 	name := q.PathValue("group")
+	if name == "" {
+		name = q.URL.Query().Get("name")
+	}
 	g, err := readGroup(q.Context(), client, name)
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return "", nil, errNotFound(fmt.Sprintf("There is no group with the name %q.", name))

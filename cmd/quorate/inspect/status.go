@@ -89,6 +89,7 @@ func ReadBrokers(ctx context.Context, read Reader) (brokers []*controllerpb.Brok
 // healthy.
 func NewStatus(quorum Quorum, brokers []*controllerpb.BrokerDescription, topics []*controllerpb.TopicDescription, moving int, disks []Disk) *Status {
 	s := &Status{Quorum: quorum, Brokers: brokers, Partitions: countPartitions(brokers, topics, moving), Disks: disks}
+	s.Disks = slices.DeleteFunc(slices.Clone(s.Disks), func(d Disk) bool { return s.isDown(d.Node) }) // the caller may cache disks
 	s.findProblems()
 	return s
 }
@@ -214,6 +215,16 @@ func (s *Status) Fenced() []int32 {
 		}
 	}
 	return out
+}
+
+// isDown reports whether a node is a controller that does not answer, or a fenced broker without that role.
+func (s *Status) isDown(id int32) bool {
+	for _, n := range s.Quorum.Nodes {
+		if n.ID == id {
+			return !n.Answers()
+		}
+	}
+	return slices.Contains(s.Fenced(), id)
 }
 
 // Fullest returns the disk with the smallest fraction of free space. ok is false if no disk size is known.

@@ -107,7 +107,9 @@ func (s *supervisor) faultHandler(ctx context.Context, token string) http.Handle
 	})
 	mux.HandleFunc("POST "+node.FaultsPath, func(w http.ResponseWriter, r *http.Request) {
 		var request FaultRequest
-		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, faultBytesMax)).Decode(&request); err != nil {
+		body := json.NewDecoder(http.MaxBytesReader(w, r.Body, faultBytesMax))
+		body.DisallowUnknownFields()
+		if err := body.Decode(&request); err != nil {
 			answer(w, nil, refuse(codeInvalid, "the request is not a fault in JSON: %v", err))
 			return
 		}

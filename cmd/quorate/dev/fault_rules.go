@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -63,14 +64,17 @@ func (s *supervisor) distribute() error {
 		if p == nil || !p.alive() || s.fault(chaos.Pause, n.ID) != nil {
 			continue
 		}
-		if err := p.faults.send(s.rules(n)); err != nil {
-			return p.unreachable(err)
+		if err := p.faults.send(s.rules(n)); err == nil {
+			sent = append(sent, p)
+		} else if err := p.unreachable(err); err != nil {
+			return err
 		}
-		sent = append(sent, p)
 	}
 	for _, p := range sent {
 		if _, err := p.faults.await(); err != nil {
-			return p.unreachable(err)
+			if err := p.unreachable(err); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -115,7 +119,8 @@ func (p *process) unreachable(err error) error {
 type faultChannel struct {
 	file     *os.File
 	rules    *json.Encoder
-	answers  *json.Decoder
+	answers  *bufio.Reader // a json.Decoder would repeat a timeout forever
+	partial  []byte        // the beginning of an answer that a timeout has interrupted
 	sequence int
 }
 
@@ -125,15 +130,24 @@ func descriptors(faults bool) (inherited, own *os.File, err error) {
 	if !faults {
 		return os.Pipe()
 	}
-	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC|syscall.SOCK_NONBLOCK, 0)
+	// macOS cannot create a socket with close-on-exec. The lock prevents that a new process inherits it meanwhile.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		return nil, nil, fmt.Errorf("socketpair: %w", err)
+	}
+	for _, fd := range fds {
+		syscall.CloseOnExec(fd)
+		if err := syscall.SetNonblock(fd, true); err != nil {
+			return nil, nil, errors.Join(err, syscall.Close(fds[0]), syscall.Close(fds[1]))
+		}
 	}
 	return os.NewFile(uintptr(fds[0]), "node"), os.NewFile(uintptr(fds[1]), "supervisor"), nil
 }
 
 func newFaultChannel(own *os.File) *faultChannel {
-	return &faultChannel{file: own, rules: json.NewEncoder(own), answers: json.NewDecoder(own)}
+	return &faultChannel{file: own, rules: json.NewEncoder(own), answers: bufio.NewReader(own)}
 }
 
 func (c *faultChannel) send(r node.FaultRules) error {
@@ -146,7 +160,12 @@ func (c *faultChannel) send(r node.FaultRules) error {
 func (c *faultChannel) await() (node.FaultAnswer, error) {
 	for {
 		var a node.FaultAnswer
-		if err := c.answers.Decode(&a); err != nil || a.Sequence >= c.sequence {
+		line, err := c.answers.ReadBytes('\n')
+		if c.partial = append(c.partial, line...); err != nil {
+			return a, err
+		}
+		line, c.partial = c.partial, nil
+		if err := json.Unmarshal(line, &a); err != nil || a.Sequence >= c.sequence {
 			return a, err
 		}
 	}

@@ -93,8 +93,16 @@ func (s *supervisor) inject(ctx context.Context, r FaultRequest) (*FaultResult, 
 }
 
 // remember adds a fault to the faults that are in effect. A positive limit ends the fault after this time.
+//
+// The fault replaces an earlier one of the same kind, target and direction. On a connection or a disk, a fault with a
+// time limit and one without it exist side by side.
 func (s *supervisor) remember(f chaos.Fault, limit time.Duration) {
-	s.forget(func(old chaos.Fault) bool { return old.Kind == f.Kind && old.Node == f.Node && old.Peer == f.Peer })
+	s.faults = slices.DeleteFunc(s.faults, func(old *activeFault) bool { // expire ignores a removed fault
+		if (ofLink(f) || ofDisk(f)) && (old.OneWay != f.OneWay || (old.end != nil) != (limit > 0)) {
+			return false
+		}
+		return old.Kind == f.Kind && old.Node == f.Node && old.Peer == f.Peer
+	})
 	a := &activeFault{Fault: f}
 	if limit > 0 {
 		a.end = time.AfterFunc(limit, func() { s.expire(a) })

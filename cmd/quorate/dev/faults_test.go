@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -80,6 +81,55 @@ func TestFaultsBecomeRules(t *testing.T) {
 	state, err := faults.State(t.Context())
 	if err != nil || len(state.Faults) != 2 || len(state.Nodes) != 6 || state.Nodes[0] != (chaos.Node{ID: 1, Broker: true, State: chaos.Ended}) {
 		t.Errorf("%+v, %v", state, err)
+	}
+}
+
+func TestTimedFaultLeavesPermanentFault(t *testing.T) {
+	for _, oneWay := range []bool{false, true} {
+		s := &supervisor{cluster: &Cluster{}}
+		permanent := chaos.Fault{Kind: chaos.Cut, Node: "1", Peer: "2"}
+		s.remember(permanent, 0)
+		s.remember(permanent, 0)
+		s.remember(chaos.Fault{Kind: chaos.Cut, Node: "1", Peer: "2", OneWay: oneWay}, time.Hour)
+		s.expire(s.faults[len(s.faults)-1])
+		if left := s.state().Faults; len(left) != 1 || left[0] != permanent {
+			t.Errorf("one way %v: the faults are %v, want %v", oneWay, left, permanent)
+		}
+	}
+}
+
+// A node that was stopped with SIGSTOP answers late.
+func TestFaultChannelWorksAfterTimeout(t *testing.T) {
+	inherited, own, err := descriptors(true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer inherited.Close()
+	defer own.Close()
+	c := newFaultChannel(own)
+	c.sequence = 2
+	fmt.Fprint(inherited, `{"seque`)
+	_, err = c.answers.Peek(1)
+	if err := errors.Join(err, own.SetDeadline(time.Unix(1, 0))); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.await(); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatal(err)
+	}
+	fmt.Fprint(inherited, "nce\":1}\n{\"sequence\":2}\n")
+	if err := own.SetDeadline(time.Time{}); err != nil {
+		t.Fatal(err)
+	}
+	if a, err := c.await(); err != nil || a.Sequence != 2 {
+		t.Errorf("%+v, %v", a, err)
+	}
+}
+
+func TestFaultWithUnknownFieldIsRefused(t *testing.T) {
+	_, faults := stopped(t)
+	request := map[string]string{"kind": "cut", "node": "1", "pear": "2"}
+	if err := faults.do(t.Context(), http.MethodPost, "/faults", request, new(FaultResult)); err == nil || !strings.Contains(err.Error(), `unknown field "pear"`) {
+		t.Error(err)
 	}
 }
 

@@ -2,8 +2,8 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"os/exec"
 
 	"github.com/spf13/cobra"
 
@@ -23,12 +23,7 @@ func (a *app) devCommand() *cobra.Command {
 			"the first broker uses the given port, the second one the next port, and so on. The nodes still use 127.0.0.1.",
 		Example: "  quorate dev\n  quorate dev --dir ./cluster --port-base 0 --set replica.lag.time.max.ms=3000\n  quorate dev --nodes 1 --port-base 0 -- pytest\n" +
 			"  quorate dev --nodes 1 --listen 0.0.0.0 --advertise build.example:9092",
-		Args: func(c *cobra.Command, args []string) error {
-			if c.ArgsLenAtDash() != 0 {
-				return cobra.NoArgs(c, args)
-			}
-			return nil
-		},
+		Args: optionalCommand,
 	}
 	f := c.Flags()
 	f.IntVar(&o.Controllers, "controllers", 0, "number of controllers (default 3, or the number in --dir)")
@@ -52,11 +47,7 @@ func (a *app) devCommand() *cobra.Command {
 		if c.Flags().Changed("controllers") && o.Controllers == 0 {
 			return fmt.Errorf("--controllers is 0; a cluster needs at least one")
 		}
-		if o.Command = args; len(args) > 0 {
-			if _, err := exec.LookPath(args[0]); err != nil {
-				return err
-			}
-		}
+		o.Command = args
 		o.PortsNamed = c.Flags().Changed("port-base")
 		return a.runE(func(ctx context.Context, _ *cobra.Command, _ []string) error {
 			ignoreBrokenPipe()
@@ -70,4 +61,16 @@ func (a *app) devCommand() *cobra.Command {
 		})(c, args)
 	}
 	return c
+}
+
+// optionalCommand accepts either no arguments, or -- followed by a command that exists.
+func optionalCommand(c *cobra.Command, args []string) error {
+	if c.ArgsLenAtDash() != 0 {
+		return cobra.NoArgs(c, args)
+	}
+	if len(args) == 0 {
+		return errors.New("no command follows --; add one, or remove --")
+	}
+	_, err := dev.LookPath(args[0])
+	return err
 }

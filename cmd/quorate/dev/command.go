@@ -3,8 +3,10 @@ package dev
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -21,15 +23,67 @@ const (
 	controllersVariable = "QUORATE_CONTROLLERS"
 )
 
-// Command returns a command that finds the cluster in its environment variables. If ctx ends, it receives SIGTERM. Its
-// error is an *exec.ExitError if it did not succeed.
+// LookPath is like [exec.LookPath], but the name quorate means the running program.
+func LookPath(name string) (string, error) {
+	if name == "quorate" {
+		return os.Executable()
+	}
+	return exec.LookPath(name)
+}
+
+// Command returns a command that finds the cluster in its environment variables, and this program in its PATH. If ctx
+// ends, the command and its descendants receive SIGTERM. Its error is an *exec.ExitError if it did not succeed.
 func Command(ctx context.Context, args, environ, kafka, controllers []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.Path, cmd.Err = LookPath(args[0])
 	cmd.Stdin = os.Stdin
-	cmd.Env = append(slices.Clone(environ), kafkaVariable+"="+strings.Join(kafka, ","), controllersVariable+"="+strings.Join(controllers, ","))
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.Env = append(withOwnDirectory(environ), kafkaVariable+"="+strings.Join(kafka, ","), controllersVariable+"="+strings.Join(controllers, ","))
+	cmd.Cancel = func() error {
+		others := descendants(cmd.Process.Pid)
+		err := cmd.Process.Signal(syscall.SIGTERM)
+		for _, pid := range others {
+			_ = syscall.Kill(pid, syscall.SIGTERM) // the process may have ended
+		}
+		return err
+	}
 	cmd.WaitDelay = commandStopMax
 	return cmd
+}
+
+// withOwnDirectory returns a copy of environ in which PATH contains the directory of this program.
+func withOwnDirectory(environ []string) []string {
+	environ = slices.Clone(environ)
+	program, err := os.Executable()
+	if err != nil {
+		return environ
+	}
+	dir := filepath.Dir(program)
+	for i, variable := range environ {
+		if path, ok := strings.CutPrefix(variable, "PATH="); ok && !slices.Contains(filepath.SplitList(path), dir) {
+			environ[i] = "PATH=" + strings.Join(append([]string{dir}, filepath.SplitList(path)...), ":")
+		}
+	}
+	return environ
+}
+
+// descendants returns the ids of all processes below a process, parents first. It returns none if ps is not installed.
+// A separate process group would be simpler, but an interactive command could then not read from the terminal.
+func descendants(root int) []int {
+	ctx, cancel := context.WithTimeout(context.Background(), commandStopMax)
+	defer cancel()
+	out, _ := exec.CommandContext(ctx, "ps", "-A", "-o", "pid=", "-o", "ppid=").Output()
+	children := map[int][]int{}
+	for line := range strings.Lines(string(out)) {
+		var pid, parent int
+		if _, err := fmt.Sscan(line, &pid, &parent); err == nil {
+			children[parent] = append(children[parent], pid)
+		}
+	}
+	found := children[root]
+	for i := 0; i < len(found); i++ {
+		found = append(found, children[found[i]]...)
+	}
+	return found
 }
 
 // runCommand runs the user's command, and watches the nodes until it ends.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -38,7 +39,7 @@ func (o Options) external() (listen, advertised portRange, ok bool, err error) {
 			return listen, advertised, false, err
 		}
 	}
-	if listen, err = parseAddress("--listen", o.Listen, advertised.port); err != nil {
+	if listen, err = parseAddress("--listen", o.Listen, cmp.Or(advertised.port, o.PortBase, PortBaseDefault)); err != nil {
 		return listen, advertised, false, err
 	}
 	if o.Advertise == "" {
@@ -50,6 +51,10 @@ func (o Options) external() (listen, advertised portRange, ok bool, err error) {
 	return listen, advertised, true, nil
 }
 
+// hostName matches the names of RFC 1123, and also underscores, which names of containers can have. The last label is
+// not a number.
+var hostName = regexp.MustCompile(`^(\w[\w-]*\.)*(\w[\w-]*)?[A-Za-z_][\w-]*\.?$`)
+
 // parseAddress parses the value of an option as host:port. If the port is missing, port is used, unless it is 0.
 func parseAddress(option, value string, port int) (portRange, error) {
 	host, text, err := net.SplitHostPort(value)
@@ -57,8 +62,11 @@ func parseAddress(option, value string, port int) (portRange, error) {
 		host, text = strings.Trim(value, "[]"), strconv.Itoa(port)
 	}
 	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 || n > portMax || strings.Contains(host, ":") && net.ParseIP(host) == nil {
+	if err != nil || n < 1 || n > portMax {
 		return portRange{}, fmt.Errorf("%s is %q; it must be HOST:PORT, with a port from 1 to %d", option, value, portMax)
+	}
+	if host != "" && net.ParseIP(host) == nil && !hostName.MatchString(host) {
+		return portRange{}, fmt.Errorf("%s has the host %q; it must be an IP address or a host name", option, host)
 	}
 	return portRange{host, n}, nil
 }

@@ -41,8 +41,8 @@ type Options struct {
 	// ports.
 	PortsNamed bool
 	// Listen is an address as host:port on which the first broker accepts further clients, for example from other
-	// machines or containers. Each further broker uses the next port. Without a port, the port of Advertise is used. If
-	// Listen is empty, the nodes are reachable only on this machine.
+	// machines or containers. Each further broker uses the next port. Without a port, the port of Advertise is used, or
+	// else PortBase, or else PortBaseDefault. If Listen is empty, the nodes are reachable only on this machine.
 	Listen string
 	// Advertise is the address as host:port at which these clients reach the first broker. Each further broker has the
 	// next port. Empty means the address in Listen.

@@ -76,6 +76,9 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		err = nil // ctx ended before the cluster was ready
+		if len(o.Command) > 0 {
+			err = fmt.Errorf("%s has not finished: %w", o.Command[0], ctx.Err())
+		}
 	}
 	return errors.Join(err, s.stop())
 }

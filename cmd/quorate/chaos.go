@@ -1,11 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -42,16 +43,11 @@ func (a *app) chaosCommand() *cobra.Command {
 			"Without a COMMAND, producers, consumers and transactions use the cluster meanwhile. They check that no acknowledged\n" +
 			"record is lost, and that the nodes leak no goroutines, file handles or memory. Exit code 1: a guarantee was broken.\n" +
 			"With a COMMAND, faults occur until it ends, and quorate chaos exits with its exit code. The command finds the cluster in\n" +
-			"KAFKA_BOOTSTRAP_SERVERS and QUORATE_CONTROLLERS.\n\n" +
+			"KAFKA_BOOTSTRAP_SERVERS and QUORATE_CONTROLLERS. If it succeeds but the cluster does not recover, the exit code is 1.\n\n" +
 			"The same --seed repeats the faults, but not the exact timing inside the cluster. At most one node loses its data in a\n" +
 			"round, so topics need at least 2 replicas, or --faults without wipe, cut-tail and flip-byte.",
 		Example: "  quorate chaos --for 10m\n  quorate chaos --seed 7 --faults kill,pause -- ./my-consumer-test",
-		Args: func(c *cobra.Command, args []string) error {
-			if c.ArgsLenAtDash() != 0 {
-				return cobra.NoArgs(c, args)
-			}
-			return nil
-		},
+		Args:    optionalCommand,
 	}
 	c.Flags().Uint64Var(&o.seed, "seed", 0, "selects the faults (default: random)")
 	c.Flags().DurationVar(&o.limit, "for", 0, "no round begins after this time (default: 1m, or until COMMAND ends)")
@@ -68,11 +64,7 @@ func (a *app) chaosCommand() *cobra.Command {
 		if !c.Flags().Changed("seed") {
 			o.seed = rand.Uint64N(1_000_000)
 		}
-		if o.command = args; len(args) > 0 {
-			if _, err := exec.LookPath(args[0]); err != nil {
-				return err
-			}
-		} else if o.limit == 0 {
+		if o.command = args; len(args) == 0 && o.limit == 0 {
 			o.limit = chaosForDefault
 		}
 		return a.runE(func(ctx context.Context, _ *cobra.Command, _ []string) error { return a.chaos(ctx, o) })(c, args)
@@ -117,9 +109,13 @@ func (a *app) chaos(ctx context.Context, o chaosOptions) error {
 	if err != nil {
 		return err
 	}
-	nodes, err := faults.Nodes(ctx)
+	state, err := faults.State(ctx)
 	if err != nil {
 		return explainFault(err)
+	}
+	nodes := state.Nodes
+	if len(state.Faults) > 0 || slices.ContainsFunc(nodes, func(n chaos.Node) bool { return n.State != chaos.Running }) {
+		return &failure{code: codeUsage, exit: exitRefused, message: "the cluster already has a fault, or a node has ended; first run: quorate fault heal"}
 	}
 	out := a.stdout
 	if len(o.command) > 0 {
@@ -144,6 +140,14 @@ func (a *app) chaos(ctx context.Context, o chaosOptions) error {
 		test.Schedule.Roles = chaos.LoadRoles
 	}
 	report, broken, exit := a.chaosTest(ctx, test, o)
+	if ctx.Err() != nil {
+		broken = errors.Join(errors.New("interrupted before the last checks; the outcome is unknown"), broken)
+		exit = cmp.Or(exit, exitUnavailable)
+	} else if broken != nil {
+		exit = cmp.Or(exit, exitRefused)
+	} else if !report.HasFaults() {
+		a.warn("no fault was injected; use a longer run or other --faults")
+	}
 	if a.json() {
 		a.printChaosJSON(o, report, broken)
 	} else {
@@ -158,17 +162,12 @@ func (a *app) chaos(ctx context.Context, o chaosOptions) error {
 	return nil
 }
 
-// chaosTest runs the test, and the user's command if there is one. broken contains the broken guarantees.
+// chaosTest runs the test, and the user's command if there is one. broken contains the broken guarantees. exit is the
+// exit code of the command.
 func (a *app) chaosTest(ctx context.Context, test chaos.Test, o chaosOptions) (report chaos.Report, broken error, exit int) {
 	if len(o.command) == 0 {
 		report, broken = test.Run(ctx)
-		switch {
-		case broken != nil:
-			return report, broken, exitRefused
-		case ctx.Err() != nil:
-			return report, nil, exitUnavailable // interrupted before the last checks
-		}
-		return report, nil, exitDone
+		return report, broken, exitDone
 	}
 	access := test.Cluster.Access()
 	cmd := dev.Command(ctx, o.command, a.environ, access.Kafka, access.Controllers)
@@ -176,22 +175,20 @@ func (a *app) chaosTest(ctx context.Context, test chaos.Test, o chaosOptions) (r
 	if a.json() {
 		cmd.Stdout = a.stderr // stdout contains only the report
 	}
-	running, ended := context.WithCancel(ctx)
-	var command sync.WaitGroup
+	ended := make(chan struct{})
 	var err error
+	var command sync.WaitGroup
 	command.Go(func() {
-		defer ended()
+		defer close(ended)
 		err = cmd.Run()
 	})
-	report, broken = test.Run(running)
+	test.Stop = ended
+	report, broken = test.Run(ctx)
 	command.Wait()
 	if code, ok := dev.ExitCode(err); ok {
 		return report, broken, code
 	}
-	if err != nil {
-		return report, err, exitRefused
-	}
-	return report, broken, exitDone
+	return report, errors.Join(broken, err), exitDone
 }
 
 func (a *app) printChaosJSON(o chaosOptions, report chaos.Report, broken error) {
@@ -214,8 +211,12 @@ func (a *app) printChaosJSON(o chaosOptions, report chaos.Report, broken error) 
 			}
 			changes = append(changes, object{{"timeMs", c.At.UnixMilli()}, {"change", c.What}, {"partitions", partitions}})
 		}
+		var recovered any
+		if r.Recovered {
+			recovered = r.Ended.UnixMilli()
+		}
 		rounds = append(rounds, object{
-			{"round", r.Round}, {"begunMs", r.Begun.UnixMilli()}, {"recoveredMs", r.Ended.UnixMilli()},
+			{"round", r.Round}, {"begunMs", r.Begun.UnixMilli()}, {"recoveredMs", recovered},
 			{"longestPauseMs", r.LongestPause.Milliseconds()}, {"groupPauseMs", r.GroupPause.Milliseconds()},
 			{"pipelinePauseMs", r.PipelinePause.Milliseconds()}, {"faults", faults}, {"changes", changes},
 		})

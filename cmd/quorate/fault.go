@@ -135,9 +135,9 @@ func (a *app) faultHealCommand() *cobra.Command {
 	var flags faultFlags
 	c := &cobra.Command{
 		Use: "heal [NODE [PEER]]", Short: "End faults",
-		Long: "End faults. Without an argument, all faults end, and nodes that have ended start again. With NODE, the faults of its\n" +
-			"connections and of its disk end. With PEER, only those of the connections between the two end, or, if PEER is disk,\n" +
-			"only those of the disk.",
+		Long: "End faults. Without an argument, all faults end, and nodes that have ended start again. With NODE, this applies to\n" +
+			"one node: its connections, its disk and its process. With PEER, only the faults of the connections between the two end,\n" +
+			"or, if PEER is disk, only those of the disk.",
 		Example: "  quorate fault heal\n  quorate fault heal 2\n  quorate fault heal 2 3\n  quorate fault heal 2 disk",
 		Args:    cobra.MaximumNArgs(2),
 	}
@@ -149,7 +149,7 @@ func (a *app) faultHealCommand() *cobra.Command {
 			return a.inject(c, args, flags, "ended all faults", f)
 		case len(args) == 1:
 			f.Node = args[0]
-			return a.inject(c, args, flags, "ended the faults of", f, chaos.Fault{Kind: chaos.Heal, Peer: chaos.Everyone})
+			return a.inject(c, args, flags, "ended the faults of", f)
 		case args[1] == diskPeer:
 			f.Node = args[0]
 			return a.inject(c, args, flags, "ended the faults of the disk of", f)
@@ -160,20 +160,34 @@ func (a *app) faultHealCommand() *cobra.Command {
 	return c
 }
 
-// inject injects a fault into the cluster that the flags select, and prints the result. The faults in more are injected
-// into the same node, and their results are not printed.
-func (a *app) inject(c *cobra.Command, args []string, flags faultFlags, verb string, f chaos.Fault, more ...chaos.Fault) error {
+// healLinksAndProcess ends the faults of a node's connections. It also resumes or starts the node if necessary.
+func healLinksAndProcess(ctx context.Context, faults *dev.Faults, id string) error {
+	if err := faults.Inject(ctx, chaos.Fault{Kind: chaos.Heal, Node: id, Peer: chaos.Everyone}); err != nil {
+		return err
+	}
+	nodes, err := faults.Nodes(ctx)
+	for _, n := range nodes {
+		switch {
+		case strconv.Itoa(n.ID) != id:
+		case n.State == chaos.Paused:
+			return faults.Inject(ctx, chaos.Fault{Kind: chaos.Resume, Node: id})
+		case n.State == chaos.Ended:
+			return faults.Inject(ctx, chaos.Fault{Kind: chaos.Restart, Node: id})
+		}
+	}
+	return err
+}
+
+// inject injects a fault into the cluster that the flags select, and prints the result.
+func (a *app) inject(c *cobra.Command, args []string, flags faultFlags, verb string, f chaos.Fault) error {
 	return a.runTimed(func(ctx context.Context, _ *cobra.Command, _ []string) error {
 		faults, err := a.connectFaults()
 		if err != nil {
 			return err
 		}
 		result, err := faults.Request(ctx, dev.FaultRequest{Fault: f, For: flags.limit, DryRun: flags.dryRun})
-		for _, f := range more {
-			if err == nil {
-				f.Node = result.Fault.Node // the role may have moved
-				_, err = faults.Request(ctx, dev.FaultRequest{Fault: f, DryRun: flags.dryRun})
-			}
+		if wholeNode := f.Kind == chaos.Heal && len(args) == 1; wholeNode && err == nil && !flags.dryRun {
+			err = healLinksAndProcess(ctx, faults, result.Fault.Node) // by its id, because the role may have moved
 		}
 		if err != nil {
 			return explainFault(err)

@@ -40,6 +40,13 @@ func (r Report) String() string {
 		fmt.Sprintf("%d rounds, %d records acknowledged\n", len(r.Rounds), r.Acknowledged)
 }
 
+// HasFaults reports whether at least one fault was injected.
+func (r Report) HasFaults() bool {
+	return slices.ContainsFunc(r.Rounds, func(round RoundReport) bool {
+		return slices.ContainsFunc(round.Faults, func(f Injected) bool { return f.Skipped == "" })
+	})
+}
+
 // spread sorts the durations, and returns their median and maximum as text.
 func spread(d []time.Duration) string {
 	slices.Sort(d)
@@ -52,6 +59,8 @@ type RoundReport struct {
 	Begun, Ended time.Time
 	Faults       []Injected
 	Changes      []Change
+	// Recovered is set if the cluster had recovered at the time Ended.
+	Recovered bool
 	// LongestPause is the longest time without an acknowledged record. It is 0 without load.
 	LongestPause time.Duration
 	// GroupPause and PipelinePause are the longest times after the last fault in which the consumers and the pipeline
@@ -78,9 +87,6 @@ func (r RoundReport) WriteTo(w io.Writer) (int64, error) {
 	}
 	var lines []line
 	for _, f := range r.Faults {
-		if f.Skipped == "" && f.Begun.IsZero() {
-			continue // the round has ended early
-		}
 		if f.Skipped != "" {
 			lines = append(lines, line{r.Begun.Add(f.At), fmt.Sprintf("skipped  %v: %s", f.Fault, f.Skipped)})
 			continue
@@ -99,7 +105,11 @@ func (r RoundReport) WriteTo(w io.Writer) (int64, error) {
 	for _, l := range lines {
 		fmt.Fprintf(&b, "%8.3fs  %s\n", l.at.Sub(r.Begun).Seconds(), l.text)
 	}
-	fmt.Fprintf(&b, "%8.3fs  recovered", r.Ended.Sub(r.Begun).Seconds())
+	outcome := "recovered"
+	if !r.Recovered {
+		outcome = "stopped; recovery is not confirmed"
+	}
+	fmt.Fprintf(&b, "%8.3fs  %s", r.Ended.Sub(r.Begun).Seconds(), outcome)
 	if r.LongestPause > 0 {
 		fmt.Fprintf(&b, "; longest pause of writes %v", r.LongestPause.Round(time.Millisecond))
 	}

@@ -9,9 +9,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
-	"github.com/quorate/quorate/internal/env"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
@@ -32,6 +33,11 @@ type Injected struct {
 // Run injects the faults of the round at their times and ends them. It then ends all faults, and waits until the cluster
 // has recovered, at most for the time limit. If ctx ends, Run still ends all faults.
 func (r Round) Run(ctx context.Context, c Cluster, limit time.Duration) ([]Injected, error) {
+	return r.runUntil(ctx, nil, c, limit)
+}
+
+// runUntil is like Run, but ends the faults early when stop is closed. The result omits the faults that were not yet due.
+func (r Round) runUntil(ctx context.Context, stop <-chan struct{}, c Cluster, limit time.Duration) ([]Injected, error) {
 	run := round{cluster: c, begun: time.Now(), busy: map[string]bool{}, repairs: map[string]Event{}}
 	type step struct {
 		at time.Duration
@@ -40,7 +46,6 @@ func (r Round) Run(ctx context.Context, c Cluster, limit time.Duration) ([]Injec
 	var steps []step
 	for _, e := range r {
 		i := &Injected{Event: e}
-		run.injected = append(run.injected, i)
 		steps = append(steps, step{e.At, func(ctx context.Context) error { return run.begin(ctx, i) }})
 		if e.For > 0 {
 			steps = append(steps, step{e.At + e.For, func(ctx context.Context) error { return run.end(ctx, i) }})
@@ -49,12 +54,20 @@ func (r Round) Run(ctx context.Context, c Cluster, limit time.Duration) ([]Injec
 	slices.SortStableFunc(steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	var err error
 	for _, s := range steps {
-		if err != nil || !env.Sleep(ctx, time.Until(run.begun.Add(s.at))) {
+		select {
+		case <-time.After(time.Until(run.begun.Add(s.at))):
+		case <-ctx.Done():
+		case <-stop:
+		}
+		if ctx.Err() != nil || closed(stop) {
 			break
 		}
 		call, cancel := context.WithTimeout(ctx, faultWait)
 		err = s.do(call)
 		cancel()
+		if err != nil {
+			break
+		}
 	}
 	wait, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
@@ -65,13 +78,25 @@ func (r Round) Run(ctx context.Context, c Cluster, limit time.Duration) ([]Injec
 		err = errors.Join(err, fmt.Errorf("end all faults: %w", e))
 	}
 	if err == nil && ctx.Err() == nil {
-		err = run.awaitRecovery(wait)
+		defer context.AfterFunc(ctx, cancel)()
+		if err = run.awaitRecovery(wait); errors.Is(ctx.Err(), context.Canceled) {
+			err = ctx.Err()
+		}
 	}
 	injected := make([]Injected, len(run.injected))
 	for n, i := range run.injected {
 		injected[n] = *i
 	}
 	return injected, err
+}
+
+func closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }
 
 // round is the state of a running round.
@@ -85,6 +110,7 @@ type round struct {
 }
 
 func (r *round) begin(ctx context.Context, i *Injected) error {
+	r.injected = append(r.injected, i)
 	f := &i.Fault
 	id, err := Resolve(ctx, r.cluster.Access(), f.Node)
 	if err != nil {
@@ -206,6 +232,8 @@ func recovered(ctx context.Context, c Cluster, controllers *client.Client) error
 		}
 		if b := registered[n.ID]; n.Broker && (b == nil || b.GetFenced()) {
 			return fmt.Errorf("broker %d is fenced", n.ID)
+		} else if n.Broker && n.Controller {
+			err = errors.Join(err, serves(ctx, c.Access(), n.ID))
 		} else if n.Broker {
 			err = errors.Join(err, runs(ctx, controllers, b))
 		}
@@ -238,6 +266,22 @@ func runs(ctx context.Context, c *client.Client, b *metadatapb.RegisterBroker) e
 	}
 	if status.GetState() != "RUNNING" {
 		return fmt.Errorf("broker %d is in the state %s", b.GetBrokerId(), status.GetState())
+	}
+	return nil
+}
+
+// serves replaces runs for a node with both roles, whose status contains only the state of the controller. A broker
+// answers Kafka requests only after its process has registered.
+func serves(ctx context.Context, a Access, id int) error {
+	c, err := a.Client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, readWait)
+	defer cancel()
+	if _, err := c.Broker(id).Request(ctx, kmsg.NewPtrApiVersionsRequest()); err != nil {
+		return fmt.Errorf("broker %d: %w", id, err)
 	}
 	return nil
 }

@@ -65,7 +65,7 @@ var ProcessKinds = slices.Concat(Kinds, []Kind{CutTail, FlipByte})
 // The round is empty if these rules permit no fault of the given kinds.
 func (s Schedule) Round(n int) Round {
 	draw := rand.New(rand.NewPCG(s.Seed, uint64(n)))
-	outage := draw.IntN(outageEvery) == 0
+	outage := draw.IntN(outageEvery) == 0 || len(s.Nodes) == 1
 	var round Round
 	for wanted, tries := 1+draw.IntN(faultsMax), 0; wanted > 0 && tries < 100; tries++ {
 		more := slices.Concat(round, s.draw(draw))

@@ -18,6 +18,8 @@ type Test struct {
 	Rounds int
 	// For is the time after which no further round begins. 0 means no limit.
 	For time.Duration
+	// Stop ends the current round early when it is closed, and no further round begins. All checks still run. It may be nil.
+	Stop <-chan struct{}
 	// Load is set to run clients that check the guarantees of the cluster. They use the topics and groups whose names
 	// begin with "chaos-" and "churn-".
 	Load bool
@@ -48,7 +50,7 @@ func (t Test) Run(ctx context.Context) (r Report, err error) {
 		}
 	}
 	begun := time.Now()
-	for n := 0; ctx.Err() == nil && err == nil && (t.Rounds == 0 || n < t.Rounds) && (t.For == 0 || time.Since(begun) < t.For); n++ {
+	for n := 0; ctx.Err() == nil && !closed(t.Stop) && err == nil && (t.Rounds == 0 || n < t.Rounds) && (t.For == 0 || time.Since(begun) < t.For); n++ {
 		var round RoundReport
 		round, err = t.round(ctx, n, l, observer, r.Level)
 		r.Rounds = append(r.Rounds, round)
@@ -70,6 +72,8 @@ func (t Test) Run(ctx context.Context) (r Report, err error) {
 
 // round runs one round and checks the records that were written meanwhile.
 func (t Test) round(ctx context.Context, n int, l *load, observer *Observer, level Level) (r RoundReport, err error) {
+	r.Round, r.Begun = n, time.Now()
+	r.Ended = r.Begun // if the preparation fails
 	var from map[int32]int64
 	if l != nil {
 		if from, err = t.Cluster.Access().EndOffsets(ctx, recordsTopic); err != nil {
@@ -84,9 +88,9 @@ func (t Test) round(ctx context.Context, n int, l *load, observer *Observer, lev
 			return r, err
 		}
 	}
-	r.Round, r.Begun = n, time.Now()
-	r.Faults, err = faults.Run(ctx, t.Cluster, t.RecoveryMax)
-	r.Ended = time.Now()
+	r.Begun = time.Now()
+	r.Faults, err = faults.runUntil(ctx, t.Stop, t.Cluster, t.RecoveryMax)
+	r.Ended, r.Recovered = time.Now(), err == nil && ctx.Err() == nil
 	check, cancel := context.WithTimeout(ctx, readWait)
 	defer cancel()
 	if err == nil {

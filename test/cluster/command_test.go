@@ -25,3 +25,14 @@ func TestCommandBesideCluster(t *testing.T) {
 		t.Errorf("stdout is not the command's:\n%s", out)
 	}
 }
+
+// The command ends during the first round. The recovery is still checked, here of a node with both roles.
+func TestChaosWithShortCommand(t *testing.T) {
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), cluster.Build(t), "dev", "--nodes", "1", "--port-base", "0", "--faults", "--",
+		"quorate", "chaos", "--seed", "861439", "--faults", "pause", "--", "sleep", "0.2")
+	out, err := cmd.CombinedOutput()
+	if err != nil || strings.Count(string(out), "round ") != strings.Count(string(out), "s  recovered") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

@@ -67,6 +67,9 @@ func TestFaultCommands(t *testing.T) {
 	if _, errs, code := c.CLI(t, "fault", "pause", strconv.Itoa(killed)); code != 1 || !strings.Contains(errs, "fault restart "+strconv.Itoa(killed)) {
 		t.Errorf("pause of a dead node: exit %d, %s", code, errs)
 	}
+	if out, errs, code := c.CLI(t, "chaos", "--for", "1ms"); code != 1 || out != "" || !strings.Contains(errs, "quorate fault heal") {
+		t.Errorf("chaos with a dead node: exit %d, %s%s", code, out, errs)
+	}
 	newLeader(killed)
 	c.Must(t, undo...)
 
@@ -86,6 +89,11 @@ func TestFaultCommands(t *testing.T) {
 		}
 		return nil
 	})
+
+	inject("pause", "2")
+	if inject("heal", "2"); state(2) != "running" {
+		t.Errorf("node 2 is %s after it was healed", state(2))
+	}
 
 	// The process of a controller ends if its disk is full. Healing starts it again.
 	full, _ := inject("full-disk", "active")

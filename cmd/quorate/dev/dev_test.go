@@ -220,7 +220,7 @@ func TestValidate(t *testing.T) {
 		{func(o *Options) { o.Listen = "0.0.0.0:9092" }, "set --advertise HOST:PORT"},
 		{func(o *Options) { o.Advertise = "h:1" }, "--advertise h:1 needs --listen"},
 		{func(o *Options) { o.Listen, o.Advertise = "0.0.0.0", "h" }, `--advertise is "h"; it must be HOST:PORT`},
-		{func(o *Options) { o.Listen = "10.0.0.1" }, `--listen is "10.0.0.1"; it must be HOST:PORT`},
+		{func(o *Options) { o.Listen = "10.0.0.1:x" }, `--listen is "10.0.0.1:x"; it must be HOST:PORT`},
 		{func(o *Options) { o.Set = []string{"log.dirs=/x"} }, "sets log.dirs for each node"},
 	} {
 		o := defaults()

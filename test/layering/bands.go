@@ -69,6 +69,7 @@ var bands = []band{
 	{"fsm/record", 5, both},
 	{"internal/security/acl", 4, both},
 	{"internal/settings", 2, both},
+	{"internal/panics", 4, both},
 	{"internal/loglimit", 3, both},
 	{"internal/diskreserve", 3, both},
 	{"internal/chaos", 45, both},

@@ -75,7 +75,7 @@ func (c *call) checkMessage(m any) error {
 		return c.refuse(invalidRequest, "the request id has %d bytes, the limit is %d", len(id), requestIDMax)
 	}
 	if c.caller.Node == plainPeer || len(c.rights.Cluster) > 0 || c.rights.PerItem() {
-		return nil // in a request that users may send, a node id is not the sender's
+		return c.checkNames(m) // in a request that users may send, a node id is not the sender's
 	}
 	if id, ok := senderOf(m); ok && id != c.caller.Node.ID {
 		return c.refuse(notAuthorized, "the certificate names node %d, but the request names node %d", c.caller.Node.ID, id)

@@ -3,8 +3,8 @@
 // # Purpose
 //
 // Every call passes the same checks before its handler runs: the certificate of the connection, the method's row in the
-// table of rights, and the node id in the request. Handlers get the result from [security.CallerOf], and check only the
-// rights on single topics and groups.
+// table of rights, and the node id in the request. The gate also removes forbidden topics and configurations from requests
+// and responses. So handlers check no rights. They get the caller from [security.CallerOf].
 //
 // # Usage
 //

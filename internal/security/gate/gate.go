@@ -5,11 +5,14 @@ import (
 	"net"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/panics"
 	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/security/certs"
 )
@@ -20,11 +23,14 @@ const (
 	handshakesMax = 256
 )
 
+var errPanicked = status.Error(codes.Internal, panics.ErrPanicked.Error())
+
 // Gate protects a GRPC listener. All fields except Image may be nil.
 type Gate struct {
 	TLS        *certs.Store
 	Authorizer *security.Authorizer
 	Audit      *security.Audit
+	Panics     *panics.Catcher
 	// Image returns the node's newest metadata, or nil if it has none.
 	Image func() *image.Image
 }
@@ -47,7 +53,8 @@ func (g Gate) ServerOptions() []grpc.ServerOption {
 		grpc.ChainUnaryInterceptor(g.unary), grpc.ChainStreamInterceptor(g.stream))
 }
 
-func (g Gate) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+func (g Gate) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (response any, err error) {
+	defer g.Panics.Recover(info.FullMethod, func() { response, err = nil, errPanicked })
 	c, err := g.admit(ctx, info.FullMethod)
 	if err == nil {
 		err = c.checkMessage(request)
@@ -55,14 +62,18 @@ func (g Gate) unary(ctx context.Context, request any, info *grpc.UnaryServerInfo
 	if err != nil {
 		return nil, err
 	}
-	response, err := next(security.WithCaller(ctx, c.caller), request)
+	response, err = c.serve(request, func() (any, error) { return next(security.WithCaller(ctx, c.caller), request) })
+	if err == nil {
+		c.filter(request, response)
+	}
 	if c.rights.Administrative && g.Audit != nil {
 		c.auditChange(request, response, err)
 	}
 	return response, err
 }
 
-func (g Gate) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+func (g Gate) stream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) (err error) {
+	defer g.Panics.Recover(info.FullMethod, func() { err = errPanicked })
 	c, err := g.admit(stream.Context(), info.FullMethod)
 	if err != nil {
 		return err
@@ -84,6 +95,11 @@ func (s *checkedStream) RecvMsg(m any) error {
 		return err
 	}
 	return s.call.checkMessage(m)
+}
+
+func (s *checkedStream) SendMsg(m any) error {
+	s.call.filter(nil, m)
+	return s.ServerStream.SendMsg(m)
 }
 
 // identifier passes the peer of a connection to its calls. The listener has already done the handshake.

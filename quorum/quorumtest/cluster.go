@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
+	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/quorum"
@@ -35,6 +36,8 @@ type Options struct {
 	// RealNetwork uses loopback addresses instead of a network in memory. Such a quorum cannot run in a test that uses
 	// testing/synctest.
 	RealNetwork bool
+	// ClientTLS is used by [Cluster.Client]. Nil means plain text.
+	ClientTLS *certs.Store
 	// Logger receives the nodes' log lines. Nil means the test's output, which is shown if the test fails.
 	Logger *slog.Logger
 }
@@ -103,7 +106,7 @@ func Start(t testing.TB, o Options) *Cluster {
 		network = env.OS("").Network
 	}
 	var err error
-	c.Client, err = client.New(client.Config{Network: network, Controllers: addresses, ClusterID: ClusterID})
+	c.Client, err = client.New(client.Config{Network: network, Controllers: addresses, ClusterID: ClusterID, TLS: o.ClientTLS})
 	if err != nil {
 		t.Fatal(err)
 	}

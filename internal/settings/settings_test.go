@@ -21,6 +21,7 @@ var differs = map[string]string{
 	"listeners":                             "listeners have no default",
 	"listener.security.protocol.map":        "a listener with the name of a protocol needs no entry",
 	"sasl.enabled.mechanisms":               "GSSAPI is not supported",
+	"security.inter.broker.protocol":        "node.security.protocol decides",
 	"connections.max.reauth.ms":             "sessions end by default",
 	"metadata.max.retention.bytes":          "it limits the history, which operators read",
 }

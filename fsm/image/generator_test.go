@@ -112,7 +112,7 @@ func (g *generator) brokers(label string, from []int32, least, most int) []int32
 // record returns a random record for the image, or nil if there is none. offset is the offset of the image's next
 // record.
 func (g *generator) record(im *Image, offset MetadataOffset) *metadatapb.Record {
-	switch k := rapid.IntRange(0, 19).Draw(g.t, "kind"); {
+	switch k := rapid.IntRange(0, 22).Draw(g.t, "kind"); {
 	case k < 2:
 		g.topics++
 		name := rapid.SampledFrom([]string{"a.b", "a_b", "c", "d", "e.f_g"}).Draw(g.t, "name")
@@ -143,6 +143,8 @@ func (g *generator) record(im *Image, offset MetadataOffset) *metadatapb.Record 
 			value = ptr(rapid.StringN(0, 3, 9).Draw(g.t, "value"))
 		}
 		return recConfig(t, name, rapid.SampledFrom([]string{"x", "y", "min.insync.replicas"}).Draw(g.t, "key"), value)
+	case k < 22:
+		return g.security(im)
 	default:
 		if l := im.Lineage(); l.IsUnconfirmed() {
 			return recConfirmed(int32(l.Number), 9)
@@ -250,7 +252,7 @@ func (g *generator) cluster(im *Image, offset MetadataOffset) *metadatapb.Record
 	if !known || rapid.IntRange(0, 3).Draw(g.t, "again") == 0 {
 		r := &metadatapb.RegisterBroker{BrokerId: id, IncarnationId: testID(int(offset) + 1), BrokerEpoch: int64(offset),
 			DirectoryId: testID(rapid.IntRange(1, 2).Draw(g.t, "directory")), Fenced: true,
-			Listeners: []*metadatapb.Listener{{Name: "KAFKA", Host: "h\"\n\x01é", Port: 9092}},
+			Listeners: []*metadatapb.Listener{{Name: "KAFKA", Host: "h\"\n\x01é", Port: 9092, SecurityProtocol: "SSL"}},
 			Features:  []*metadatapb.FeatureRange{{Name: "f", Max: 3}}, StateSinceMs: int64(offset) * 10}
 		if rapid.Bool().Draw(g.t, "racked") {
 			r.Rack = ptr("r1")

@@ -54,6 +54,8 @@ func drawValue(t *rapid.T, fd protoreflect.FieldDescriptor, fresh func() protore
 		return protoreflect.ValueOfUint64(rapid.Uint64().Draw(t, "fixed64"))
 	case protoreflect.Uint32Kind:
 		return protoreflect.ValueOfUint32(rapid.Uint32().Draw(t, "uint32"))
+	case protoreflect.DoubleKind:
+		return protoreflect.ValueOfFloat64(rapid.Float64().Draw(t, "double"))
 	case protoreflect.EnumKind:
 		return protoreflect.ValueOfEnum(protoreflect.EnumNumber(rapid.IntRange(0, 3).Draw(t, "enum")))
 	}

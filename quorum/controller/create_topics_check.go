@@ -113,11 +113,12 @@ func (c *creation) topicID(t *controllerpb.CreatableTopic) (image.TopicID, *cont
 	if err != nil || id.IsZero() {
 		return id, controllerpb.NewError(codeInvalidRequest, "the topic id must be 16 bytes, not all zero")
 	}
-	if other, ok := c.view.Image.TopicByID(id); ok {
-		return id, controllerpb.NewError(codeInvalidRequest, "the topic id %v belongs to topic %s: generate another one", id, other.Name())
+	// The errors do not name the other topic, because the caller may have no right to describe it.
+	if _, ok := c.view.Image.TopicByID(id); ok {
+		return id, controllerpb.NewError(codeInvalidRequest, "the topic id %v belongs to another topic: generate a new id", id)
 	}
-	if deleted, ok := c.view.Image.PendingDeletion(id); ok {
-		return id, controllerpb.NewError(codeInvalidRequest, "the topic id %v belonged to topic %s, which was deleted: generate another one", id, deleted.Name)
+	if _, ok := c.view.Image.PendingDeletion(id); ok {
+		return id, controllerpb.NewError(codeInvalidRequest, "the topic id %v belonged to a deleted topic: generate a new id", id)
 	}
 	if other, ok := c.ids[id]; ok {
 		return id, controllerpb.NewError(codeInvalidRequest, "the topic id %v is also used for topic %s in this request: generate another one", id, other)

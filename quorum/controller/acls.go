@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"cmp"
+
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/fsm/record"
 	"github.com/quorate/quorate/internal/security/acl"
@@ -55,7 +57,7 @@ func CreateAcls(v View, req *controllerpb.CreateAclsRequest) (Decision[*controll
 		added[e] = true
 		records = append(records, &metadatapb.Record{Kind: &metadatapb.Record_Acl{Acl: image.ACLRecord(e)}})
 	}
-	if err := checkCount("ACLs", existing.Len()+len(records), aclsMax); err != nil {
+	if err := checkCount("ACLs", existing.Len()+len(records), cmp.Or(v.Limits.ACLsMax, aclsMax)); err != nil {
 		return none, err
 	}
 	return securityDecision(v, resp, records, req.GetValidateOnly(), &resp.Records)

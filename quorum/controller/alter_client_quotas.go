@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -61,7 +62,7 @@ func AlterClientQuotas(v View, req *controllerpb.AlterClientQuotasRequest) (Deci
 			records = append(records, image.QuotaID{Entity: e, Key: change.GetKey()}.Record(change.Value))
 		}
 	}
-	if err := checkCount("quotas", quotas, quotasMax); err != nil {
+	if err := checkCount("quotas", quotas, cmp.Or(v.Limits.QuotasMax, quotasMax)); err != nil {
 		return none, err
 	}
 	return securityDecision(v, resp, records, req.GetValidateOnly(), &resp.Records)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"slices"
 
@@ -58,7 +59,7 @@ func AlterUserScramCredentials(v View, req *controllerpb.AlterUserScramCredentia
 		records = append(records, written...)
 		resp.Results = append(resp.Results, &controllerpb.ItemResult{Error: err})
 	}
-	if err := checkCount("users", users, usersMax); err != nil {
+	if err := checkCount("users", users, cmp.Or(v.Limits.UsersMax, usersMax)); err != nil {
 		return none, err
 	}
 	if len(records) > 0 && v.Image.ClusterSecret().IsZero() {

@@ -117,10 +117,10 @@ func TestLongRegistrationsAreRefused(t *testing.T) {
 		"INVALID_REGISTRATION: 100000 features are declared, the limit is 64": func(r *controllerpb.RegisterBrokerRequest) {
 			r.Features = repeat(many, func(i int) *metadatapb.FeatureRange { return &metadatapb.FeatureRange{Name: numbered(i)} })
 		},
-		"INVALID_REGISTRATION: the name of a feature has 100000 bytes": func(r *controllerpb.RegisterBrokerRequest) { r.Features[0].Name = long },
-		"INVALID_REGISTRATION: broker.rack has 100000 bytes":           func(r *controllerpb.RegisterBrokerRequest) { r.Rack = &long },
-		"INVALID_REGISTRATION: name or host of listener 1 has 100000":  func(r *controllerpb.RegisterBrokerRequest) { r.Listeners[0].Host = long },
-		"INVALID_REGISTRATION: node.id is -2147483648":                 func(r *controllerpb.RegisterBrokerRequest) { r.BrokerId = math.MinInt32 },
+		"INVALID_REGISTRATION: the name of a feature has 100000 bytes":          func(r *controllerpb.RegisterBrokerRequest) { r.Features[0].Name = long },
+		"INVALID_REGISTRATION: broker.rack has 100000 bytes":                    func(r *controllerpb.RegisterBrokerRequest) { r.Rack = &long },
+		"INVALID_REGISTRATION: name, host or protocol of listener 1 has 100000": func(r *controllerpb.RegisterBrokerRequest) { r.Listeners[0].Host = long },
+		"INVALID_REGISTRATION: node.id is -2147483648":                          func(r *controllerpb.RegisterBrokerRequest) { r.BrokerId = math.MinInt32 },
 		"INVALID_REGISTRATION: lost replicas": func(r *controllerpb.RegisterBrokerRequest) {
 			r.LostReplicas = []*controllerpb.LostReplica{{TopicId: []byte("short")}}
 		},

@@ -50,20 +50,20 @@ func TestSecurityLimits(t *testing.T) {
 		text   string
 		create func(v controller.View, from, to int) ([]*metadatapb.Record, error)
 	}{
-		{100_000, "100001 ACLs", createACLs("allow read topic literal %d User:eve *")},
+		{3, "4 ACLs", createACLs("allow read topic literal %d User:eve *")},
 		{1000, "more than 1000 ACLs for the resource name", createACLs("allow read topic literal a User:eve ::%x")},
-		{50_000, "50001 users", func(v controller.View, from, to int) ([]*metadatapb.Record, error) {
+		{3, "4 users", func(v controller.View, from, to int) ([]*metadatapb.Record, error) {
 			d, err := controller.AlterUserScramCredentials(v, &controllerpb.AlterUserScramCredentialsRequest{Users: series("%d set=1", from, to, parseUser)})
 			return d.Records, err
 		}},
-		{100_000, "100001 quotas", func(v controller.View, from, to int) ([]*metadatapb.Record, error) {
+		{3, "4 quotas", func(v controller.View, from, to int) ([]*metadatapb.Record, error) {
 			d, err := controller.AlterClientQuotas(v, &controllerpb.AlterClientQuotasRequest{Entities: series("user=%d | request_percentage=1", from, to, parseQuotas)})
 			return d.Records, err
 		}},
 	} {
 		h := newHarness(t)
 		h.claim()
-		h.limits.RecordsMax, h.limits.BytesMax = 2*c.limit, 1<<30
+		h.limits.ACLsMax, h.limits.UsersMax, h.limits.QuotasMax = c.limit, c.limit, c.limit
 		records, err := c.create(h.view(), 0, c.limit)
 		if err == nil {
 			h.image, err = replay(h.image, records...)
@@ -74,7 +74,7 @@ func TestSecurityLimits(t *testing.T) {
 		if _, err := c.create(h.view(), c.limit, c.limit+1); !strings.Contains(fmt.Sprint(err), c.text) {
 			t.Errorf("%s: above the limit: %v", c.text, err)
 		}
-		if h.image.ACLs().Len() == 0 {
+		if h.image.ACLs().Len() < 1000 {
 			continue
 		}
 		for principal, refused := range map[string]bool{"-": true, "User:eve": false} {

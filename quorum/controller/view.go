@@ -52,6 +52,8 @@ type Limits struct {
 	SessionTimeout time.Duration
 	// HeartbeatInterval is the time between two heartbeats of a broker (broker.heartbeat.interval.ms). Default 2 s.
 	HeartbeatInterval time.Duration
+	// ACLsMax, UsersMax and QuotasMax limit what the cluster stores. 0 means 100000 ACLs, 50000 users and 100000 quotas.
+	ACLsMax, UsersMax, QuotasMax int
 }
 
 // DefaultLimits returns the default values.

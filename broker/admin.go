@@ -74,6 +74,26 @@ func (ad *admin) UpdateFeatures(ctx context.Context, c security.Caller, r *contr
 	return ad.operator.UpdateFeatures(client.Forward(ctx, c), r)
 }
 
+// CreateAcls forwards the creation of ACLs.
+func (ad *admin) CreateAcls(ctx context.Context, c security.Caller, r *controllerpb.CreateAclsRequest) (*controllerpb.CreateAclsResponse, error) {
+	return ad.operator.CreateAcls(client.Forward(ctx, c), r)
+}
+
+// DeleteAcls forwards the deletion of ACLs.
+func (ad *admin) DeleteAcls(ctx context.Context, c security.Caller, r *controllerpb.DeleteAclsRequest) (*controllerpb.DeleteAclsResponse, error) {
+	return ad.operator.DeleteAcls(client.Forward(ctx, c), r)
+}
+
+// AlterUserScramCredentials forwards changes of credentials.
+func (ad *admin) AlterUserScramCredentials(ctx context.Context, c security.Caller, r *controllerpb.AlterUserScramCredentialsRequest) (*controllerpb.AlterUserScramCredentialsResponse, error) {
+	return ad.operator.AlterUserScramCredentials(client.Forward(ctx, c), r)
+}
+
+// AlterClientQuotas forwards changes of quotas.
+func (ad *admin) AlterClientQuotas(ctx context.Context, c security.Caller, r *controllerpb.AlterClientQuotasRequest) (*controllerpb.AlterClientQuotasResponse, error) {
+	return ad.operator.AlterClientQuotas(client.Forward(ctx, c), r)
+}
+
 // WaitApplied waits until this broker has applied the metadata up to offset. It returns an error only if the context
 // ends first.
 func (ad *admin) WaitApplied(ctx context.Context, offset image.MetadataOffset) error {

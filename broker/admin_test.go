@@ -41,6 +41,10 @@ func TestForwardedRequestsNameThePrincipal(t *testing.T) {
 		func() error { _, err := ad.AlterPartitionReassignments(ctx, alice, nil); return err },
 		func() error { _, err := ad.UnregisterBroker(ctx, alice, nil); return err },
 		func() error { _, err := ad.UpdateFeatures(ctx, alice, nil); return err },
+		func() error { _, err := ad.CreateAcls(ctx, alice, nil); return err },
+		func() error { _, err := ad.DeleteAcls(ctx, alice, nil); return err },
+		func() error { _, err := ad.AlterUserScramCredentials(ctx, alice, nil); return err },
+		func() error { _, err := ad.AlterClientQuotas(ctx, alice, nil); return err },
 	}
 	for i, call := range calls {
 		if err := call(); !errors.Is(err, errNoResponse) {

@@ -178,6 +178,7 @@ func listOffsets(timestamp int64, names ...string) *kmsg.ListOffsetsRequest {
 // allVersions are those that the listener advertises and serves.
 func allVersions(key int16) []int16 {
 	served := map[int16][2]int16{0: {3, 13}, 1: {4, 18}, 2: {1, 10}, 3: {0, 13}, 18: {0, 4}, 19: {2, 7}, 20: {1, 6}, 22: {0, 5}, 23: {2, 4}, 32: {1, 4},
+		29: {1, 3}, 30: {1, 3}, 31: {1, 3}, 48: {0, 1}, 49: {0, 1}, 50: {0, 0}, 51: {0, 0},
 		33: {0, 2}, 37: {0, 3}, 43: {0, 2}, 44: {0, 1}, 45: {0, 1}, 46: {0, 0}, 55: {0, 2}, 60: {0, 2}, 64: {0, 0}, 75: {0, 0}}
 	var out []int16
 	for v := served[key][0]; v <= served[key][1]; v++ {

@@ -248,6 +248,10 @@ type Admin interface {
 	AlterPartitionReassignments(ctx context.Context, c security.Caller, req *controllerpb.AlterPartitionReassignmentsRequest) (*controllerpb.AlterPartitionReassignmentsResponse, error)
 	UnregisterBroker(ctx context.Context, c security.Caller, req *controllerpb.UnregisterBrokerRequest) (*controllerpb.UnregisterBrokerResponse, error)
 	UpdateFeatures(ctx context.Context, c security.Caller, req *controllerpb.UpdateFeaturesRequest) (*controllerpb.UpdateFeaturesResponse, error)
+	CreateAcls(ctx context.Context, c security.Caller, req *controllerpb.CreateAclsRequest) (*controllerpb.CreateAclsResponse, error)
+	DeleteAcls(ctx context.Context, c security.Caller, req *controllerpb.DeleteAclsRequest) (*controllerpb.DeleteAclsResponse, error)
+	AlterUserScramCredentials(ctx context.Context, c security.Caller, req *controllerpb.AlterUserScramCredentialsRequest) (*controllerpb.AlterUserScramCredentialsResponse, error)
+	AlterClientQuotas(ctx context.Context, c security.Caller, req *controllerpb.AlterClientQuotasRequest) (*controllerpb.AlterClientQuotasResponse, error)
 	// DescribeQuorum requests the quorum from the active controller, and the state of each other controller from that
 	// controller.
 	DescribeQuorum(ctx context.Context) (Quorum, error)

@@ -58,6 +58,15 @@ func (r *rig) operatorRequests(version func(key int16) []int16) []kmsg.Request {
 	add(func() kmsg.Request { return topicPartitions(2, nil, "here", "not a name", "unknown") })
 	add(func() kmsg.Request { return &kmsg.UnregisterBrokerRequest{BrokerID: 77} })
 	add(func() kmsg.Request { return featureUpdates("metadata.version", 2, 1, "other", 0, 0) })
+	add(func() kmsg.Request { return createACLs("allow read topic here") })
+	add(func() kmsg.Request { return &kmsg.DeleteACLsRequest{Filters: make([]kmsg.DeleteACLsRequestFilter, 1)} })
+	add(func() kmsg.Request { return kmsg.NewPtrDescribeACLsRequest() })
+	add(func() kmsg.Request { return upsertUsers("alice") })
+	add(func() kmsg.Request { return kmsg.NewPtrDescribeUserSCRAMCredentialsRequest() })
+	add(func() kmsg.Request {
+		return &kmsg.AlterClientQuotasRequest{Entries: make([]kmsg.AlterClientQuotasRequestEntry, 1)}
+	})
+	add(func() kmsg.Request { return kmsg.NewPtrDescribeClientQuotasRequest() })
 	return out
 }
 

@@ -188,7 +188,7 @@ func (c *conn) start(r *request, handle handler) string {
 	r.arrived = c.s.clock.Now()
 	r.metrics = c.s.metrics
 	r.ctx = c.ctx
-	r.listener = c.listener.Name
+	r.listener, r.encrypted = c.listener.Name, c.listener.TLS != nil
 	r.ready = make(chan struct{})
 	r.caller = c.caller
 	r.caller.ClientID = r.clientID

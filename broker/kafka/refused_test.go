@@ -23,14 +23,14 @@ func TestUnservedAPI(t *testing.T) {
 			t.Fatalf("%+v, want UNSUPPORTED_VERSION for a and b", resp)
 		}
 	}
-	if resp := do[*kmsg.DescribeACLsResponse](w, at(kmsg.NewPtrDescribeACLsRequest(), 3)); resp.ErrorCode != kerr.UnsupportedVersion.Code {
+	if resp := do[*kmsg.DescribeDelegationTokenResponse](w, at(kmsg.NewPtrDescribeDelegationTokenRequest(), 3)); resp.ErrorCode != kerr.UnsupportedVersion.Code {
 		t.Errorf("%+v, want UNSUPPORTED_VERSION", resp)
 	}
 	if resp := do[*kmsg.ApiVersionsResponse](w, at(kmsg.NewPtrApiVersionsRequest(), 0)); resp.ErrorCode != 0 {
 		t.Errorf("the connection is not usable afterwards: %+v", resp)
 	}
 	r.stop()
-	for _, api := range []string{"api=ShareGroupDescribe", "api=DescribeACLs"} {
+	for _, api := range []string{"api=ShareGroupDescribe", "api=DescribeDelegationToken"} {
 		if n := strings.Count(r.log.String(), api); n != 1 {
 			t.Errorf("%d lines have %s, want 1:\n%s", n, api, r.log.String())
 		}

@@ -34,6 +34,8 @@ type request struct {
 	// memory is the reservation for the decoded body. It is released when the response was sent or the connection has
 	// ended.
 	memory *reservation
+	// encrypted is set if the request arrived over TLS.
+	encrypted bool
 	// ready is closed when the request is answered, which means that answer is set.
 	ready  chan struct{}
 	answer answer

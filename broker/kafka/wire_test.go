@@ -42,6 +42,9 @@ func TestApiVersionsAdvertisesTheTable(t *testing.T) {
 		26:0-5
 		27:1-2
 		28:0-6
+		29:1-3
+		30:1-3
+		31:1-3
 		32:1-4
 		33:0-2
 		35:1-4
@@ -53,6 +56,10 @@ func TestApiVersionsAdvertisesTheTable(t *testing.T) {
 		45:0-1
 		46:0-0
 		47:0-0
+		48:0-1
+		49:0-1
+		50:0-0
+		51:0-0
 		55:0-2
 		57:0-2
 		60:0-2

@@ -36,6 +36,8 @@ type Backend struct {
 	RefuseTopic controllerpb.ErrorCode
 	// Applied replaces WaitApplied, if it is not nil.
 	Applied func(context.Context) error
+	// AppliedEverywhere replaces WaitEveryBroker, if it is not nil.
+	AppliedEverywhere func(context.Context) error
 	// Verify replaces the verification of transactions.
 	Verify func(p kafka.TransactionalProducer, partitions []image.PartitionID) []error
 	// Coordinate replaces the coordinators of groups. If it is nil, this broker is not the coordinator of any group. Leads
@@ -283,7 +285,10 @@ func (b *Backend) WaitApplied(ctx context.Context, _ image.MetadataOffset) error
 }
 
 // WaitEveryBroker implements [kafka.Admin].
-func (b *Backend) WaitEveryBroker(context.Context, image.MetadataOffset, []image.BrokerID) error {
+func (b *Backend) WaitEveryBroker(ctx context.Context, _ image.MetadataOffset, _ []image.BrokerID) error {
+	if b.AppliedEverywhere != nil {
+		return b.AppliedEverywhere(ctx)
+	}
 	return nil
 }
 

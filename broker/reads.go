@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/reader"
+	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -69,6 +70,9 @@ func (rs reads) Status() *controllerpb.NodeStatusResponse {
 	}
 	return response
 }
+
+// Authorizer returns the broker's authorizer.
+func (rs reads) Authorizer() *security.Authorizer { return rs.b.cfg.Authorizer }
 
 // Setting returns a value from the broker's configuration file.
 func (rs reads) Setting(name string) (string, bool) {

@@ -125,6 +125,9 @@ func (n *Node) compareChains(r *controllerpb.BrokerHeartbeatRequest) {
 		"metadataOffset", r.GetMetadataOffset(), "chain", image.Chain(r.GetChain()).String(), "ours", im.Chain().String())
 }
 
+// Authorizer implements [reader.Source].
+func (n *Node) Authorizer() *security.Authorizer { return n.cfg.Authorizer }
+
 // Setting implements [reader.Source].
 func (n *Node) Setting(name string) (string, bool) {
 	if n.cfg.Settings == nil {

@@ -18,6 +18,7 @@ const timeoutDefault = 30 * time.Second
 
 // app holds the output streams, the environment and the global flags of one run of the program.
 type app struct {
+	stdin          io.Reader // nil means the standard input of the process
 	stdout, stderr io.Writer
 	environ        []string
 	env            *env.Env
@@ -47,6 +48,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 		return a.checkClusterFlags(root.PersistentFlags())
 	}
 	root.SetArgs(args)
+	root.SetIn(a.stdin)
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
 	strictHelp(root)
@@ -88,6 +90,8 @@ func (a *app) root() *cobra.Command {
 			a.partitionReassignmentsCommand(), a.partitionCancelCommand()),
 		a.group("group", "Show consumer groups, reset their offsets and delete them", a.groupListCommand(), a.groupDescribeCommand(), a.groupResetOffsetsCommand(), a.groupDeleteCommand()),
 		a.group("transaction", "Show and abort transactions", a.transactionListCommand(), a.transactionDescribeCommand(), a.transactionAbortCommand()),
+		a.group("user", "Create, list and delete users", a.userCreateCommand(), a.userListCommand(), a.userDeleteCommand()),
+		a.group("acl", "Show, change and check the rights of users", a.aclAddCommand(), a.aclListCommand(), a.aclDeleteCommand(), a.aclCheckCommand()),
 		a.group("broker", "Show and unregister brokers", a.brokerListCommand(), a.brokerDescribeCommand(), a.brokerUnregisterCommand()),
 		a.group("feature", "Show and change the finalized levels of features", a.featureDescribeCommand(), a.featureUpgradeCommand(), a.featureDowngradeCommand()),
 		a.group("quorum", "Show and change the quorum of controllers", a.quorumStatusCommand(), a.quorumAddCommand(), a.quorumRemoveCommand(), a.quorumTransferCommand(), a.quorumRecoverCommand()),

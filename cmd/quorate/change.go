@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -124,6 +125,18 @@ type changed struct {
 	list    string // JSON field with the items; topics if empty
 	// outside is set for changes that are not stored in the metadata log. Their output has no metadata offset.
 	outside bool
+}
+
+func (ch changed) anySucceeded() bool {
+	return slices.ContainsFunc(ch.items, func(it item) bool { return it.failed == nil })
+}
+
+// resultFailure returns the failure of item i of a request, or nil if the item succeeded.
+func resultFailure(results []*controllerpb.ItemResult, i int) *failure {
+	if i >= len(results) {
+		return explain(fmt.Errorf("the response has no result for item %d%s", i+1, outcomeText(true)))
+	}
+	return itemFailure(results[i].GetError())
 }
 
 // finish prints the result of each item. waited is the error from waiting for the brokers, or nil; finish prints it

@@ -227,6 +227,9 @@ func eventJSON(e *controllerpb.PartitionEvent) object {
 		replicas = append(replicas, object{{"broker", w.GetBrokerId()}, {"states", way}, {"reason", w.GetReason()}})
 	}
 	cause := object{{"name", e.GetCause().GetName()}, {"principal", e.GetCause().GetPrincipal()}, {"requestId", e.GetCause().GetRequestId()}}
+	if address := e.GetCause().GetAddress(); address != "" {
+		cause = append(cause, field{"address", address})
+	}
 	if c := e.GetCause(); c != nil && c.BrokerId != nil {
 		cause = append(cause, field{"broker", c.GetBrokerId()})
 	}

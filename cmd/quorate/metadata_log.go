@@ -143,6 +143,9 @@ func causeText(c *metadatapb.Cause) string {
 	}
 	if p := c.GetPrincipal(); p != "" && p != security.Anonymous && p != client.LegacyAnonymous {
 		text += " by " + p
+		if c.GetAddress() != "" {
+			text += " from " + c.GetAddress()
+		}
 	}
 	return text
 }

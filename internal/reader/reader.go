@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
@@ -29,6 +30,8 @@ type Source interface {
 	Status() *controllerpb.NodeStatusResponse
 	// Setting returns the value of a setting in the node's configuration file. ok is false if the file does not set it.
 	Setting(name string) (value string, ok bool)
+	// Authorizer returns the node's authorizer, or nil if the node enforces no ACLs.
+	Authorizer() *security.Authorizer
 	// Wait returns when the node has applied the requested metadata offset. A broker must also have updated its logs
 	// and replicas.
 	Wait(ctx context.Context, request *controllerpb.WaitMetadataRequest) (image.MetadataOffset, error)

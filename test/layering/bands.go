@@ -58,7 +58,7 @@ var bands = []band{
 	{"broker/recordbatch", 20, brokers},
 	{"internal/security/gate", 32, both},
 	{"internal/client", 30, both},
-	{"internal/reader", 30, both},
+	{"internal/reader", 31, both},
 	{"quorum/controller", 20, quorum},
 	{"broker/partition", 20, brokers},
 	{"internal/security", 13, both},

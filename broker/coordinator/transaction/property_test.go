@@ -140,6 +140,7 @@ func TestAnyRequests(t *testing.T) {
 			}
 			for _, c := range both {
 				c.text.Reset()
+				c.now = c.now.Add(time.Millisecond) // otherwise start times are in the future, where timers depend on the time of loading
 				step(c)
 			}
 			if a, b := both[0].text.String(), both[1].text.String(); a != b {

@@ -60,14 +60,18 @@ func (t *txn) preparing() bool {
 
 // deadline returns the time at which an open transaction is aborted, or an unused transactional id is deleted. It is
 // zero while markers are written.
-func (t *txn) deadline(expiration time.Duration) time.Time {
+//
+// Stored times are in the future if the clock of a coordinator was ahead. They then count as now. The result is derived
+// from now, so that it has a monotonic clock reading, and later changes of the time of day do not move it.
+func (t *txn) deadline(now time.Time, expiration time.Duration) time.Time {
+	since := func(ms int64) time.Duration { return max(0, now.Sub(time.UnixMilli(ms))) }
 	switch {
 	case t.preparing():
 		return time.Time{}
 	case t.State == kmsg.TransactionStateOngoing:
-		return time.UnixMilli(t.StartTimestamp + int64(t.TimeoutMillis))
+		return now.Add(time.Duration(t.TimeoutMillis)*time.Millisecond - since(t.StartTimestamp))
 	}
-	return time.UnixMilli(t.LastUpdateTimestamp).Add(expiration)
+	return now.Add(expiration - since(t.LastUpdateTimestamp))
 }
 
 func (t *txn) markers() Markers {

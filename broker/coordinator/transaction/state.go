@@ -111,11 +111,11 @@ func (s *State) MetadataChanged(_ time.Time, im *image.Image) machine.Output {
 }
 
 // Start implements [machine.Machine]. It requests the markers of all transactions whose markers may be missing.
-func (s *State) Start(_ time.Time, epoch image.LeaderEpoch) machine.Output {
+func (s *State) Start(now time.Time, epoch image.LeaderEpoch) machine.Output {
 	s.epoch = epoch
 	var out machine.Output
 	s.ids.Ascend(func(t *txn) bool {
-		s.follow(t, &out)
+		s.follow(now, t, &out)
 		return true
 	})
 	return out
@@ -141,18 +141,18 @@ func (s *State) Expire(now time.Time, key string) machine.Output {
 func (s *State) write(now time.Time, t txn) machine.Output {
 	t.LastUpdateTimestamp = max(now.UnixMilli(), t.LastUpdateTimestamp, t.StartTimestamp)
 	out := machine.Output{Records: []machine.Record{t.record()}}
-	s.follow(&t, &out)
+	s.follow(now, &t, &out)
 	return out
 }
 
 // follow adds what the state of t requires: a timer, or its markers.
-func (s *State) follow(t *txn, out *machine.Output) {
+func (s *State) follow(now time.Time, t *txn, out *machine.Output) {
 	if t.preparing() {
 		m := t.markers()
 		m.CoordinatorEpoch = s.epoch
 		out.Effects = append(out.Effects, m)
 	}
-	out.Timers = append(out.Timers, machine.Timer{Key: deadlineKey + t.id, At: t.deadline(s.config.Expiration)})
+	out.Timers = append(out.Timers, machine.Timer{Key: deadlineKey + t.id, At: t.deadline(now, s.config.Expiration)})
 }
 
 // lastEpoch is the highest epoch that a producer receives. A transaction of this epoch can still be aborted with the

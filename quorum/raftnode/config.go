@@ -59,7 +59,7 @@ type Config struct {
 	// this value. Default 300 ms: a failover then takes about 600 ms.
 	ElectionTimeout time.Duration
 	// CommitTimeout is the time without new entries after which the leader sends the commit index to a follower.
-	// Default 50 ms.
+	// Default 50 ms, or a sixth of ElectionTimeout if that is longer.
 	CommitTimeout time.Duration
 	// RPCTimeout limits one AppendEntries request, including the follower's disk sync. It also limits a handshake.
 	// Default 2 s.
@@ -158,7 +158,7 @@ func (c Config) withDefaults() Config {
 		}
 	}
 	duration(&c.ElectionTimeout, DefaultElectionTimeout)
-	duration(&c.CommitTimeout, DefaultCommitTimeout)
+	duration(&c.CommitTimeout, max(DefaultCommitTimeout, c.ElectionTimeout/6))
 	duration(&c.RPCTimeout, DefaultRPCTimeout)
 	duration(&c.SnapshotInterval, DefaultSnapshotInterval)
 	duration(&c.StoreTimeout, DefaultStoreTimeout)

@@ -16,6 +16,9 @@ const (
 	File = ".quorate_reserve"
 )
 
+// zeros is the content of the reserve. It is never written, so it needs no memory.
+var zeros [Bytes]byte
+
 // Release removes the reserve in the directory dir, if less than [Bytes] are free on its file system.
 func Release(files env.FS, dir string) error {
 	_, free, err := files.Space(dir)
@@ -55,7 +58,7 @@ func Take(files env.FS, dir string) (missing int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	_, err = file.Write(make([]byte, Bytes)) // not synced: the file system counts the space as used at once
+	_, err = file.Write(zeros[:]) // not synced: the file system counts the space as used at once
 	if err = errors.Join(err, file.Close()); err != nil {
 		return 0, errors.Join(err, files.Remove(path))
 	}

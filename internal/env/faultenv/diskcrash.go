@@ -24,18 +24,22 @@ func (d *Disk) Restart() {
 	d.open = 0
 }
 
+// Loss counts the unsynced writes that a crash has removed completely (Lost) or in part (Torn).
+type Loss struct{ Lost, Torn int }
+
 // Crash makes the disk usable for the next process, as if the machine had crashed. It keeps everything that was synced
 // and a random part of the other changes.
-func (d *Disk) Crash(random *rand.Rand) {
+func (d *Disk) Crash(random *rand.Rand) (loss Loss) {
 	d.Restart()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.root.lose(random)
+	d.root.lose(random, &loss)
+	return loss
 }
 
-func (n *inode) lose(random *rand.Rand) {
+func (n *inode) lose(random *rand.Rand, loss *Loss) {
 	if !n.isDir {
-		n.loseWrites(random)
+		n.loseWrites(random, loss)
 		return
 	}
 	kept := 0
@@ -51,27 +55,30 @@ func (n *inode) lose(random *rand.Rand) {
 	}
 	n.unsynced = nil
 	for _, name := range slices.Sorted(maps.Keys(n.entries)) {
-		n.entries[name].lose(random)
+		n.entries[name].lose(random, loss)
 	}
 }
 
 // loseWrites keeps the first few unsynced writes of a file and drops the others. The end of the last kept write may be
 // missing or contain zeros. This happens on real disks if only the new file size was written, but not the data.
-func (n *inode) loseWrites(random *rand.Rand) {
+func (n *inode) loseWrites(random *rand.Rand, loss *Loss) {
 	if len(n.writes) == 0 {
 		return
 	}
 	kept := random.IntN(len(n.writes) + 1)
 	for _, c := range slices.Backward(n.writes[kept:]) {
 		n.undo(c, 0)
+		loss.Lost++
 	}
 	if kept > 0 && n.writes[kept-1].n > 0 {
 		last := n.writes[kept-1]
 		switch torn := random.IntN(last.n); random.IntN(3) {
 		case 0:
 			n.undo(last, torn)
+			loss.Torn++
 		case 1:
 			clear(n.data[last.at+int64(torn) : last.at+int64(last.n)])
+			loss.Torn++
 		}
 	}
 	n.writes = nil

@@ -201,3 +201,28 @@ func testClock(t *testing.T, slack time.Duration) {
 		t.Errorf("a jump changed a duration by %v", got)
 	}
 }
+
+func TestJitterReordersOnlyBetweenConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := faultenv.NewNetwork()
+		defer n.Close()
+		first, firstEnd := pair(t, n)
+		second, secondEnd := pair(t, n)
+		n.SetRules([]faultenv.LinkRule{{From: "n1", To: "n2", Jitter: time.Second}})
+		overtaken := false
+		for range 100 {
+			io.WriteString(first, "a")
+			io.WriteString(first, "b")
+			io.WriteString(second, "c")
+			readN(t, secondEnd, 1)
+			arrived := time.Now()
+			if got := readN(t, firstEnd, 2); got != "ab" {
+				t.Fatalf("one connection delivered %q, want ab", got)
+			}
+			overtaken = overtaken || time.Now().After(arrived)
+		}
+		if !overtaken {
+			t.Error("no message overtook an earlier one")
+		}
+	})
+}

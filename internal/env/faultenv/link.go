@@ -96,11 +96,17 @@ func (c *conn) SetDeadline(t time.Time) error {
 }
 
 func (c *conn) SetReadDeadline(t time.Time) error {
-	c.in.update(func() { c.in.readDeadline = realTime(t) })
+	c.in.mu.Lock()
+	defer c.in.mu.Unlock()
+	c.in.readDeadline = realTime(t)
+	c.in.readable.ring()
 	return nil
 }
 
 func (c *conn) SetWriteDeadline(t time.Time) error {
-	c.out.update(func() { c.out.writeDeadline = realTime(t) })
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	c.out.writeDeadline = realTime(t)
+	c.out.writable.ring()
 	return nil
 }

@@ -28,6 +28,7 @@ type direction struct{ from, to string }
 type rule struct {
 	cut        bool
 	delay      time.Duration
+	jitter     time.Duration
 	closeAfter int // bytes after which a connection is closed, or 0
 	drop       bool
 }
@@ -106,6 +107,9 @@ type LinkRule struct {
 	Cut   bool          `json:"cut,omitempty"`
 	Delay time.Duration `json:"delay,omitempty"`
 	Drop  bool          `json:"drop,omitempty"`
+	// Jitter delays each write by a further random time up to this maximum. Messages on different connections then
+	// overtake each other. The bytes of one connection stay in order, as with TCP.
+	Jitter time.Duration `json:"jitter,omitempty"`
 }
 
 // SetRules replaces all rules in one step. So a cut that is also in the new rules is not interrupted.
@@ -116,6 +120,7 @@ func (n *Network) SetRules(rules []LinkRule) {
 	for _, l := range rules {
 		r := n.rules[direction{l.From, l.To}]
 		r.cut, r.delay, r.drop = r.cut || l.Cut, max(r.delay, l.Delay), r.drop || l.Drop
+		r.jitter = max(r.jitter, l.Jitter)
 		n.rules[direction{l.From, l.To}] = r
 	}
 	n.wakeLocked()
@@ -199,6 +204,7 @@ func (n *Network) ruleFor(d direction) (rule, <-chan struct{}) {
 		r := n.rules[key]
 		all.cut = all.cut || r.cut
 		all.delay = max(all.delay, r.delay)
+		all.jitter = max(all.jitter, r.jitter)
 		all.drop = all.drop || r.drop
 		if all.closeAfter == 0 {
 			all.closeAfter = r.closeAfter

@@ -13,8 +13,8 @@ type stream struct {
 	link *link
 	way  direction
 
-	reading, writing   sync.Mutex    // held during calls of read and write
-	readable, writable chan struct{} // receive a value when read or write must check the state again
+	reading, writing   sync.Mutex // held during calls of read and write
+	readable, writable alarm      // ring when read or write must check the state again; mu protects them
 
 	mu            sync.Mutex
 	rule          rule
@@ -39,13 +39,13 @@ type chunk struct {
 }
 
 func newStream(l *link, way direction) *stream {
-	return &stream{link: l, way: way, readable: make(chan struct{}, 1), writable: make(chan struct{}, 1)}
+	return &stream{link: l, way: way, readable: newAlarm(), writable: newAlarm()}
 }
 
 // wake makes calls of read and write in progress check the state again.
 func (s *stream) wake() {
-	notify(s.readable)
-	notify(s.writable)
+	s.readable.ring()
+	s.writable.ring()
 }
 
 // update changes the state of the stream.
@@ -70,7 +70,12 @@ func (s *stream) read(p []byte) (int, error) {
 	s.reading.Lock()
 	defer s.reading.Unlock()
 	for {
+		s.mu.Lock()
 		n, last, until, err := s.take(p)
+		if n == 0 && err == nil {
+			s.readable.set(until)
+		}
+		s.mu.Unlock()
 		if last {
 			s.link.kill()
 		}
@@ -78,16 +83,14 @@ func (s *stream) read(p []byte) (int, error) {
 			return n, err
 		}
 		if !last {
-			sleep(s.readable, until)
+			s.readable.wait()
 		}
 	}
 }
 
 // take copies the data that has arrived to p. If there is none, it returns the time until which read must wait, or zero
-// if there is no such time. last is set if the connection must be closed now.
+// if there is no such time. last is set if the connection must be closed now. s.mu must be locked.
 func (s *stream) take(p []byte) (n int, last bool, until time.Time, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	r := s.currentRule()
 	switch until = s.readDeadline; {
 	case s.unread:
@@ -113,13 +116,22 @@ func (s *stream) take(p []byte) (n int, last bool, until time.Time, err error) {
 		s.bytes -= k
 		if len(head.data) == 0 {
 			last = head.last
-			s.queue = s.queue[1:]
+			s.dequeue()
 		}
 	}
 	if n > 0 {
-		notify(s.writable)
+		s.writable.ring()
 	}
 	return n, last, until, nil
+}
+
+// dequeue removes the first chunk. An empty queue keeps its memory.
+func (s *stream) dequeue() {
+	if s.queue[0] = (chunk{}); len(s.queue) == 1 {
+		s.queue = s.queue[:0]
+	} else {
+		s.queue = s.queue[1:]
+	}
 }
 
 // currentRule returns the rule of the network for this stream. s.mu must be locked.
@@ -150,7 +162,7 @@ func (s *stream) limit(c *chunk, r rule) {
 	if !r.drop {
 		s.dropAt = 0
 	} else if s.dropAt == 0 {
-		s.dropAt = 1 + rand.IntN(dropBytesMax)
+		s.dropAt = 1 + rand.IntN(dropBytesMax>>rand.IntN(8)) // often few, so that quiet connections close too
 	}
 	if r.drop && s.dropAt <= size {
 		cut(s.dropAt - 1)
@@ -174,14 +186,10 @@ func (s *stream) write(p []byte) (int, error) {
 			err = io.ErrClosedPipe
 		case isOver(until):
 			err = os.ErrDeadlineExceeded
-		case !full && !s.unread:
-			c := chunk{data: append([]byte(nil), p...)}
-			if r.delay > 0 {
-				c.due = time.Now().Add(r.delay)
-			}
-			s.queue = append(s.queue, c)
-			s.bytes += len(p)
-			notify(s.readable)
+		case full:
+			s.writable.set(until)
+		case !s.unread:
+			s.enqueue(p, r)
 		}
 		s.mu.Unlock()
 		if err != nil {
@@ -190,29 +198,61 @@ func (s *stream) write(p []byte) (int, error) {
 		if !full {
 			return len(p), nil
 		}
-		sleep(s.writable, until)
+		s.writable.wait()
 	}
 }
 
 func isOver(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }
 
-func notify(c chan<- struct{}) {
+// enqueue adds a copy of p to the data in flight. A waiting reader wakes only when the data arrives. s.mu must be locked.
+func (s *stream) enqueue(p []byte, r rule) {
+	c := chunk{data: append([]byte(nil), p...)}
+	if r.delay+r.jitter == 0 {
+		s.readable.ring()
+	} else {
+		c.due = time.Now().Add(r.delay + rand.N(r.jitter+1))
+		s.readable.set(c.due)
+	}
+	s.queue = append(s.queue, c)
+	s.bytes += len(p)
+}
+
+// alarm wakes one goroutine, immediately or at a time. It may also wake the goroutine without a reason.
+type alarm struct {
+	rung  chan struct{}
+	timer *time.Timer
+	at    time.Time // when the timer expires
+}
+
+func newAlarm() alarm {
+	a := alarm{rung: make(chan struct{}, 1), timer: time.NewTimer(time.Hour)}
+	a.timer.Stop()
+	return a
+}
+
+// ring wakes the goroutine now. It needs no lock.
+func (a *alarm) ring() {
 	select {
-	case c <- struct{}{}:
+	case a.rung <- struct{}{}:
 	default:
 	}
 }
 
-// sleep waits for a value, at most until the given time. Zero means no time limit.
-func sleep(c <-chan struct{}, until time.Time) {
-	if until.IsZero() {
-		<-c
+// set wakes the goroutine at the time t or earlier. Zero has no effect.
+func (a *alarm) set(t time.Time) {
+	if t.IsZero() || !a.at.IsZero() && !t.Before(a.at) && !isOver(a.at) {
 		return
 	}
-	timer := time.NewTimer(time.Until(until))
-	defer timer.Stop()
+	if a.timer.Reset(time.Until(t)) && isOver(a.at) {
+		a.ring() // Reset has discarded an expiry that was not received yet
+	}
+	a.at = t
+}
+
+// wait waits until the alarm rings. It needs no lock.
+func (a *alarm) wait() {
 	select {
-	case <-c:
-	case <-timer.C:
+	case <-a.rung:
+	case <-a.timer.C:
 	}
 }

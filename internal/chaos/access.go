@@ -41,6 +41,36 @@ func (a Access) controllers() (*client.Client, error) {
 	return client.New(client.Config{Network: a.Network, Controllers: a.Controllers, ClusterID: a.ClusterID})
 }
 
+// pace waits until a client may take its next step. It returns false if ctx has ended.
+func (a Access) pace(ctx context.Context) bool {
+	if a.Pace != nil {
+		a.Pace(ctx)
+	}
+	return ctx.Err() == nil
+}
+
+// sharedClients are the clients for the short requests of checks.
+type sharedClients struct {
+	kafka       *kgo.Client
+	controllers *client.Client
+}
+
+// Share returns an Access whose checks reuse their connections until release is called.
+func (a Access) Share() (shared Access, release func(), err error) {
+	if a.shared != nil {
+		return a, func() {}, nil
+	}
+	s := &sharedClients{}
+	if s.controllers, err = a.controllers(); err != nil {
+		return a, nil, err
+	}
+	if s.kafka, err = a.Client(); err != nil {
+		return a, nil, errors.Join(err, s.controllers.Close())
+	}
+	a.shared = s
+	return a, func() { s.kafka.Close(); _ = s.controllers.Close() }, nil
+}
+
 // describe returns the topics with these names, or all topics if no name is given.
 func describe(ctx context.Context, c *client.Client, names ...string) (topics []*controllerpb.TopicDescription, err error) {
 	err = c.Do(ctx, client.RepeatAlways, func(ctx context.Context, cc grpc.ClientConnInterface) error {

@@ -20,7 +20,7 @@ const (
 	// the histories stay short.
 	requestsPerTopic = 40
 	// topicsKept is the number of names after which an old topic is deleted.
-	topicsKept = 10
+	topicsKept = 3
 )
 
 // Admins create, configure, move and delete topics. They check that these operations are linearizable: each one takes
@@ -50,7 +50,7 @@ func StartAdmins(a Access, workers int, seed uint64) (*Admins, error) {
 		m.done.Go(func() {
 			defer c.Close()
 			draw := rand.New(rand.NewPCG(seed, uint64(i)))
-			for env.Sleep(ctx, adminPause) {
+			for env.Sleep(ctx, adminPause) && a.pace(ctx) {
 				m.work(ctx, admin{c}, draw)
 			}
 		})

@@ -23,6 +23,10 @@ type Access struct {
 	// controllers.
 	Kafka, Controllers []string
 	Network            env.Network
+	// Pace blocks until a client may take its next step, or until ctx ends. If it is nil, clients do not wait.
+	Pace func(ctx context.Context)
+
+	shared *sharedClients // see Share
 }
 
 // State is the state of a node's process.

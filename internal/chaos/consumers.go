@@ -82,7 +82,7 @@ func (c *Consumers) member(ctx context.Context) error {
 		return err
 	}
 	defer client.CloseAllowingRebalance()
-	for ctx.Err() == nil {
+	for c.access.pace(ctx) {
 		fetches := client.PollRecords(ctx, pollMax)
 		if c.read(m, fetches) > 0 {
 			c.commit(client, fetches)
@@ -179,6 +179,33 @@ func (c *Consumers) commit(client *kgo.Client, fetches kgo.Fetches) {
 			p.committed = max(p.committed, f.Records[n-1].Offset+1)
 		}
 	})
+}
+
+// CheckOffsets checks that the coordinator has all offsets whose commit it has acknowledged. The cluster must have no
+// fault, because a coordinator that is cut off may return old offsets.
+func (c *Consumers) CheckOffsets(ctx context.Context) error {
+	a, release, err := c.access.Share()
+	if err != nil {
+		return err
+	}
+	defer release()
+	acknowledged := map[int32]int64{}
+	c.mu.Lock()
+	for number, p := range c.partitions {
+		acknowledged[number] = p.committed
+	}
+	c.mu.Unlock()
+	var stored kadm.OffsetResponses
+	err = poll(ctx, func(ctx context.Context) (err error) {
+		stored, err = kadm.NewClient(a.shared.kafka).FetchOffsets(ctx, c.group)
+		return errors.Join(err, stored.Error())
+	})
+	for p, want := range acknowledged {
+		if o, _ := stored.Lookup(c.topic, p); err == nil && max(o.At, 0) < want {
+			err = fmt.Errorf("%s-%d: the committed offset decreased from %d to %d", c.topic, p, want, o.At)
+		}
+	}
+	return err
 }
 
 // Stop stops the members.

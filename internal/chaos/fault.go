@@ -40,6 +40,14 @@ const (
 	// Clock changes the time of day of a node by Delay, as an operator or NTP does. Only clusters inside a test support
 	// it.
 	Clock Kind = "clock"
+	// PowerLoss is like Kill, but the node loses a random part of the data that it has not synced. Only clusters inside a
+	// test support it.
+	PowerLoss Kind = "power-loss"
+	// Reorder delays each message between two nodes by a random time up to Delay, so that messages on different connections
+	// overtake each other. Only clusters inside a test support it.
+	Reorder Kind = "reorder"
+	// SlowNode combines SlowDisk with Reorder for all connections of a node. Only clusters inside a test support it.
+	SlowNode Kind = "slow-node"
 	// Heal ends the faults of a link or of the disk of a node. Without a node, it ends all faults: it also resumes and
 	// restarts nodes.
 	Heal Kind = "heal"
@@ -60,7 +68,7 @@ type Fault struct {
 	Peer string `json:"peer,omitempty"`
 	// OneWay limits Cut, Delay and Drop to the data from Node to Peer.
 	OneWay bool `json:"oneWay,omitempty"`
-	// Delay is the duration for the kinds Delay, SlowDisk and Clock. For Clock it may be negative.
+	// Delay is the duration for the kinds Delay, Reorder, SlowDisk, SlowNode and Clock. For Clock it may be negative.
 	Delay time.Duration `json:"delay,omitempty"`
 	// Files is the pattern of the file names for CutTail and FlipByte, for example *.log.
 	Files string `json:"files,omitempty"`
@@ -69,15 +77,15 @@ type Fault struct {
 // Undo returns the fault that ends f. ok is false if f has no effect that could be ended.
 func (f Fault) Undo() (undo Fault, ok bool) {
 	switch f.Kind {
-	case Kill:
+	case Kill, PowerLoss:
 		return Fault{Kind: Restart, Node: f.Node}, true
 	case Pause:
 		return Fault{Kind: Resume, Node: f.Node}, true
-	case Cut, Delay, Drop:
+	case Cut, Delay, Drop, Reorder:
 		return Fault{Kind: Heal, Node: f.Node, Peer: f.Peer}, true
 	case Clock:
 		return Fault{Kind: Clock, Node: f.Node, Delay: -f.Delay}, true
-	case SlowDisk, FullDisk:
+	case SlowDisk, SlowNode, FullDisk:
 		return Fault{Kind: Heal, Node: f.Node}, true
 	}
 	return Fault{}, false

@@ -16,10 +16,14 @@ import (
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
+	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
 // streamSilence is the time without a message after which the observer closes its metadata stream. Brokers do the same.
 const streamSilence = time.Second
+
+// derivedEvery is the number of records after which the observer also checks [invariant.Derived].
+const derivedEvery = 32
 
 // observerID is the broker id that an observer uses. An observer never registers as a broker.
 const observerID = 1 << 20
@@ -68,8 +72,8 @@ func (o *Observer) Err() error {
 	return o.broken.err("violations in the metadata log")
 }
 
-// catchUp waits until the observer has checked all records that are committed now.
-func (o *Observer) catchUp(ctx context.Context) error {
+// CatchUp waits until the observer has checked all records that are committed now.
+func (o *Observer) CatchUp(ctx context.Context) error {
 	c, err := o.access.controllers()
 	if err != nil {
 		return err
@@ -87,6 +91,13 @@ func (o *Observer) catchUp(ctx context.Context) error {
 		}
 		return nil
 	})
+}
+
+// Image returns the newest metadata that the observer has received.
+func (o *Observer) Image() *image.Image {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.image
 }
 
 // String returns a summary of what the observer has received.
@@ -200,7 +211,7 @@ func (o *Observer) onEntry(address string, e *controllerpb.EntryFrame) bool {
 			}
 			next := delta.Seal(offset, o.image.Chain())
 			o.records++
-			o.check(next, offset, record.String(r))
+			o.check(next, offset, r)
 			o.changes = append(o.changes, changes(o.image, next, time.UnixMilli(entry.GetTimeMs()))...)
 			for _, id := range delta.Partitions() {
 				o.noteLeader(next, id)
@@ -212,12 +223,16 @@ func (o *Observer) onEntry(address string, e *controllerpb.EntryFrame) bool {
 	return true
 }
 
-func (o *Observer) check(next *image.Image, offset image.MetadataOffset, line string) {
+func (o *Observer) check(next *image.Image, offset image.MetadataOffset, r *metadatapb.Record) {
 	if err := invariant.Step(o.image, next); err != nil {
-		o.broken.add("record %d %s: %v", offset, line, err)
+		o.broken.add("record %d %s: %v", offset, record.String(r), err)
 	}
-	if err := invariant.Image(next); err != nil {
-		o.broken.add("after record %d %s: %v", offset, line, err)
+	holds := invariant.Quick
+	if o.records%derivedEvery == 0 {
+		holds = invariant.Image
+	}
+	if err := holds(next); err != nil {
+		o.broken.add("after record %d %s: %v", offset, record.String(r), err)
 	}
 }
 

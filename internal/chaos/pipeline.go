@@ -13,6 +13,9 @@ import (
 // transactionWait is the time after which the coordinator aborts a transaction.
 const transactionWait = 10 * time.Second
 
+// abortEvery is the number of transactions of which a member aborts one.
+const abortEvery = 8
+
 // Pipeline copies the records of one topic to another one in transactions, as a consumer group. Each output record has
 // the place of its input record as its key, so [Pipeline.Finish] can check that each was copied exactly once.
 type Pipeline struct {
@@ -81,7 +84,7 @@ func (p *Pipeline) member(ctx context.Context, id string) error {
 		return err
 	}
 	defer s.Close()
-	for ctx.Err() == nil {
+	for n := 1; p.access.pace(ctx); n++ {
 		fetches := s.PollRecords(ctx, pollMax)
 		if fetches.NumRecords() == 0 {
 			p.note(fetches.Err())
@@ -93,7 +96,12 @@ func (p *Pipeline) member(ctx context.Context, id string) error {
 		fetches.EachRecord(func(r *kgo.Record) {
 			s.Produce(context.Background(), &kgo.Record{Topic: p.to, Key: []byte(place(r.Partition, r.Offset)), Value: r.Value}, nil)
 		})
-		committed, err := s.End(context.Background(), kgo.TryCommit)
+		end := kgo.TryCommit
+		if n%abortEvery == 0 {
+			end = kgo.TryAbort
+			p.note(s.Client().Flush(ctx)) // otherwise the client discards the records before it sends them
+		}
+		committed, err := s.End(context.Background(), end)
 		if err != nil {
 			return err
 		}

@@ -41,6 +41,7 @@ type Ack struct {
 
 // Producers write unique values to a topic until Stop is called. They record which values were acknowledged.
 type Producers struct {
+	access Access
 	topic  string
 	cancel context.CancelFunc
 	done   sync.WaitGroup
@@ -65,7 +66,7 @@ func StartProducers(a Access, topic string, o ProducerOptions) (*Producers, erro
 		opts = append(opts, kgo.ProducerBatchMaxBytes(o.BatchBytesMax))
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	p := &Producers{topic: topic, cancel: cancel}
+	p := &Producers{access: a, topic: topic, cancel: cancel}
 	for i := range o.Idempotent + o.Plain {
 		name, own := fmt.Sprintf("%sidem%d", o.Name, i), opts
 		if i >= o.Idempotent {
@@ -90,6 +91,7 @@ func (p *Producers) produce(ctx context.Context, client *kgo.Client, name string
 	defer tick.Stop()
 	pad := strings.Repeat(".", o.Pad)
 	for n := 0; ; n++ {
+		p.access.pace(ctx)
 		select {
 		case <-ctx.Done():
 			flush, cancel := context.WithTimeout(context.Background(), deliveryWait)

@@ -30,14 +30,14 @@ const (
 
 // EndOffsets returns the high watermark of each partition of a topic. It repeats the request until ctx ends.
 func (a Access) EndOffsets(ctx context.Context, topic string) (map[int32]int64, error) {
-	c, err := a.Client()
+	a, release, err := a.Share()
 	if err != nil {
 		return nil, err
 	}
-	defer c.Close()
+	defer release()
 	ends := map[int32]int64{}
 	return ends, poll(ctx, func(ctx context.Context) error {
-		listed, err := kadm.NewClient(c).ListEndOffsets(ctx, topic)
+		listed, err := kadm.NewClient(a.shared.kafka).ListEndOffsets(ctx, topic)
 		listed.Each(func(o kadm.ListedOffset) { ends[o.Partition] = o.Offset })
 		return errors.Join(err, listed.Error())
 	})
@@ -80,24 +80,19 @@ func (a Access) ReadAll(ctx context.Context, topic string, opts ...kgo.Opt) ([]*
 // from contains the first offset to read in each partition. brokers selects the replicas to read instead of the ISR.
 // CheckReplicas repeats failed requests until ctx ends.
 func (a Access) CheckReplicas(ctx context.Context, topic string, acks []Ack, from map[int32]int64, brokers ...int32) error {
+	a, release, err := a.Share()
+	if err != nil {
+		return err
+	}
+	defer release()
 	ends, err := a.EndOffsets(ctx, topic)
 	if err != nil {
 		return err
 	}
-	controllers, err := a.controllers()
-	if err != nil {
-		return err
-	}
-	defer controllers.Close()
-	topics, err := describe(ctx, controllers, topic)
+	topics, err := describe(ctx, a.shared.controllers, topic)
 	if err != nil || len(topics) != 1 {
 		return fmt.Errorf("describe %s: %d topics, %w", topic, len(topics), err)
 	}
-	c, err := a.Client()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
 	var broken error
 	for _, p := range topics[0].GetPartitions() {
 		number := p.GetState().GetPartition()
@@ -108,7 +103,7 @@ func (a Access) CheckReplicas(ctx context.Context, topic string, acks []Ack, fro
 		}
 		var first []stored
 		for _, id := range replicas {
-			records, err := readReplica(ctx, c, id, topics[0], number, from[number], ends[number])
+			records, err := readReplica(ctx, a.shared.kafka, id, topics[0], number, from[number], ends[number])
 			if err == nil {
 				err = checkRecords(records, own)
 			}

@@ -27,12 +27,12 @@ func Resolve(ctx context.Context, a Access, name string) (string, error) {
 	role, of, _ := strings.Cut(name, ":")
 	switch {
 	case name == active:
-		c, err := a.controllers()
+		a, release, err := a.Share()
 		if err != nil {
 			return "", err
 		}
-		defer c.Close()
-		now, err := c.Active(ctx)
+		defer release()
+		now, err := a.shared.controllers.Active(ctx)
 		return strconv.Itoa(int(now.ID)), err
 	case (role == "coordinator" || role == "transaction") && of != "":
 		c, err := a.Client()
@@ -75,12 +75,12 @@ func (a Access) partition(ctx context.Context, name string) (*controllerpb.Parti
 	if dash < 1 || err != nil {
 		return nil, fmt.Errorf("%q is not the name of a partition; write it like orders-0", name)
 	}
-	c, err := a.controllers()
+	a, release, err := a.Share()
 	if err != nil {
 		return nil, err
 	}
-	defer c.Close()
-	topics, err := describe(ctx, c, name[:dash])
+	defer release()
+	topics, err := describe(ctx, a.shared.controllers, name[:dash])
 	if err != nil {
 		return nil, err
 	}

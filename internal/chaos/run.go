@@ -189,9 +189,9 @@ func (r *round) checkProcesses(ctx context.Context) error {
 // full.
 func (f Fault) target() string {
 	switch f.Kind {
-	case Cut, Delay, Drop:
+	case Cut, Delay, Drop, Reorder:
 		return "connection " + min(f.Node, f.Peer) + " " + max(f.Node, f.Peer)
-	case SlowDisk:
+	case SlowDisk, SlowNode:
 		return "disk " + f.Node
 	case Clock:
 		return "clock " + f.Node
@@ -202,12 +202,12 @@ func (f Fault) target() string {
 // AwaitRecovery waits until all nodes are running, all brokers are unfenced and all ISRs are complete. If ctx ends first,
 // it returns what is missing.
 func AwaitRecovery(ctx context.Context, c Cluster) error {
-	controllers, err := c.Access().controllers()
+	a, release, err := c.Access().Share()
 	if err != nil {
 		return err
 	}
-	defer controllers.Close()
-	if err := poll(ctx, func(ctx context.Context) error { return recovered(ctx, c, controllers) }); err != nil {
+	defer release()
+	if err := poll(ctx, func(ctx context.Context) error { return recovered(ctx, c, a.shared.controllers) }); err != nil {
 		return fmt.Errorf("the cluster did not recover in time: %w", err)
 	}
 	return nil

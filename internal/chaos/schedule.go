@@ -12,8 +12,6 @@ import (
 )
 
 const (
-	// beginMax is the latest start of a fault after the start of its round.
-	beginMax = 4 * time.Second
 	// faultMin and faultMax limit the duration of a fault. The longest one is longer than the default session of a
 	// broker.
 	faultMin, faultMax = 500 * time.Millisecond, 16 * time.Second
@@ -46,8 +44,8 @@ type Schedule struct {
 	Kinds []Kind
 	// Roles contains names of brokers' roles, for example leader:orders-0. About half of the faults then affect a role.
 	Roles []string
-	// KillLosesData is set if a killed broker may lose records that it has acknowledged, as after a loss of power.
-	KillLosesData bool
+	// FaultMax is the longest duration of a fault. 0 means 16 seconds. Most faults begin in the first quarter of this time.
+	FaultMax time.Duration
 	// ReplacesControllers is set if the cluster can replace a controller that has lost its data.
 	ReplacesControllers bool
 }
@@ -60,7 +58,8 @@ var ProcessKinds = slices.Concat(Kinds, []Kind{CutTail, FlipByte})
 
 // Round returns the round with this number. It obeys these rules:
 //   - A majority of the controllers has no fault at any time. Some rounds are exempt from this rule.
-//   - At most one node loses data. This is the first fault of the round, because the ISRs are complete then.
+//   - At most one node loses data. This is the first fault of the round, because the ISRs are complete then. Only a
+//     loss of power may come later, because eligible leader replicas (KIP-966) must tolerate one at any time.
 //
 // The round is empty if these rules permit no fault of the given kinds.
 func (s Schedule) Round(n int) Round {
@@ -91,7 +90,11 @@ func (s Schedule) permits(r Round, outage bool) bool {
 		if s.isController(e.Fault.Node) {
 			replaceable = s.ReplacesControllers && controllers >= 3
 		}
-		if s.destroys(e.Fault) && (i > 0 || !replaceable) {
+		late := i > 0
+		if e.Fault.Kind == PowerLoss {
+			late = slices.ContainsFunc(r[:i], func(e Event) bool { return s.destroys(e.Fault) })
+		}
+		if s.destroys(e.Fault) && (late || !replaceable) {
 			return false
 		}
 		// The number of controllers with faults can only grow when a fault begins.
@@ -110,7 +113,7 @@ func (s Schedule) permits(r Round, outage bool) bool {
 
 // destroys reports whether a fault can remove acknowledged records from a node.
 func (s Schedule) destroys(f Fault) bool {
-	return f.Kind == Wipe || f.Files != "" || s.KillLosesData && (f.Kind == Kill || f.Kind == Restart) && !s.isController(f.Node)
+	return f.Kind == Wipe || f.Files != "" || f.Kind == PowerLoss && !s.isController(f.Node)
 }
 
 // affectedController returns the controller that other controllers may not reach during a fault, or "".
@@ -132,7 +135,8 @@ func (s Schedule) draw(draw *rand.Rand) []Event {
 		kinds = Kinds
 	}
 	f := Fault{Kind: kinds[draw.IntN(len(kinds))], Node: s.drawNode(draw)}
-	e := Event{At: between(draw, time.Millisecond, beginMax), For: between(draw, faultMin, faultMax)}
+	longest := cmp.Or(s.FaultMax, faultMax)
+	e := Event{At: between(draw, time.Millisecond, longest/4), For: between(draw, faultMin, longest)}
 	e.Shape = s.role(f.Node)
 	switch f.Kind {
 	case CutTail, FlipByte:
@@ -140,17 +144,20 @@ func (s Schedule) draw(draw *rand.Rand) []Event {
 		e.For, e.Shape = 0, f.Files
 	case Restart, Wipe:
 		e.For = 0
-	case SlowDisk:
+	case SlowDisk, SlowNode:
 		f.Delay = between(draw, time.Millisecond, 100*time.Millisecond)
 	case Clock:
 		f.Delay = between(draw, time.Second, time.Hour) * time.Duration(1-2*draw.IntN(2))
-	case Delay:
+	case Delay, Reorder:
 		f.Delay = between(draw, 5*time.Millisecond, 500*time.Millisecond)
 	}
-	if s.destroys(f) {
+	if f.Kind == PowerLoss {
+		e.At = time.Duration(draw.Int64N(int64(longest / 2))).Round(time.Millisecond) // often after an ISR has shrunk
+		e.For = min(e.For, longest-e.At)
+	} else if s.destroys(f) {
 		e.At = 0
 	}
-	if e.Fault = f; f.Kind == Cut || f.Kind == Delay || f.Kind == Drop {
+	if e.Fault = f; f.Kind == Cut || f.Kind == Delay || f.Kind == Drop || f.Kind == Reorder {
 		return s.drawLinks(draw, e)
 	}
 	return []Event{e}
@@ -200,7 +207,7 @@ func (f Fault) String() string {
 	if f.OneWay {
 		text += " --one-way"
 	}
-	if f.Delay > 0 {
+	if f.Delay != 0 {
 		text += " " + f.Delay.String()
 	}
 	return text

@@ -24,8 +24,9 @@ func TestScheduleObeysItsRules(t *testing.T) {
 	seen := map[Kind]int{}
 	outages := 0
 	const rounds = 5000
+	kinds := append([]Kind{PowerLoss, Reorder, SlowNode}, Kinds...)
 	for n := range rounds {
-		s := Schedule{Seed: uint64(n % 7), Nodes: nodes(3, 3), KillLosesData: n%2 == 0, Roles: []string{"leader:orders-0", "coordinator:g"}}
+		s := Schedule{Seed: uint64(n % 7), Nodes: nodes(3, 3), Kinds: kinds, Roles: []string{"leader:orders-0", "coordinator:g"}}
 		r := s.Round(n)
 		if len(r) == 0 {
 			t.Fatalf("round %d has no faults", n)
@@ -33,13 +34,17 @@ func TestScheduleObeysItsRules(t *testing.T) {
 		if !reflect.DeepEqual(r, s.Round(n)) {
 			t.Fatalf("round %d differs when it is drawn again", n)
 		}
+		losses := 0
 		for i, e := range r {
 			seen[e.Fault.Kind]++
 			if i > 0 && e.At < r[i-1].At {
 				t.Errorf("%v is not ordered by time", r)
 			}
 			controller := e.Fault.Node == "active" || len(e.Fault.Node) == 4
-			if loses := e.Fault.Kind == Wipe || s.KillLosesData && (e.Fault.Kind == Kill || e.Fault.Kind == Restart) && !controller; loses && (i > 0 || controller) {
+			if e.Fault.Kind == Wipe || e.Fault.Kind == PowerLoss && !controller {
+				losses++
+			}
+			if losses > 1 || e.Fault.Kind == Wipe && (i > 0 || controller) {
 				t.Errorf("%v: %v destroys data while an ISR may be incomplete, or data of a controller", r, e)
 			}
 		}
@@ -48,7 +53,7 @@ func TestScheduleObeysItsRules(t *testing.T) {
 		}
 	}
 	t.Logf("%v; in %d rounds the controllers had no majority", seen, outages)
-	if len(seen) != len(Kinds) {
+	if len(seen) != len(kinds) {
 		t.Errorf("only the kinds %v occur", seen)
 	}
 	if outages == 0 || outages > rounds/outageEvery {

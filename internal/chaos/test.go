@@ -94,7 +94,7 @@ func (t Test) round(ctx context.Context, n int, l *load, observer *Observer, lev
 	check, cancel := context.WithTimeout(ctx, readWait)
 	defer cancel()
 	if err == nil {
-		if err = observer.catchUp(check); ctx.Err() != nil {
+		if err = observer.CatchUp(check); ctx.Err() != nil {
 			err = nil // the test was interrupted
 		}
 	}

@@ -45,7 +45,7 @@ func Promises() []string {
 	for _, p := range Predicates {
 		names = append(names, p.Name)
 	}
-	for _, p := range slices.Concat(invariant.Always, invariant.AtRest) {
+	for _, p := range slices.Concat(invariant.Always, invariant.Derived, invariant.AtRest) {
 		names = append(names, p.Name)
 	}
 	for _, s := range invariant.Steps {

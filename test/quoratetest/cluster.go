@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,7 +37,8 @@ type Cluster struct {
 	producer     *kgo.Client // the client of Produce, or nil
 	producerErr  error
 	// losesData is set if a killed node loses data that is not synced.
-	losesData bool
+	losesData  bool
+	lost, torn atomic.Int64 // see LostWrites
 
 	latencies []faultenv.LinkRule // the delays of Latency
 
@@ -74,7 +76,7 @@ func (c *Cluster) start(o options) error {
 		return err
 	}
 	for _, m := range c.nodes {
-		if err := c.format(m); err != nil {
+		if err := c.format(m, false); err != nil {
 			return fmt.Errorf("%s: %w", m.host, err)
 		}
 		if err := m.start(); err != nil {

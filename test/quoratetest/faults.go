@@ -42,6 +42,9 @@ func (c *Cluster) Nodes(context.Context) ([]chaos.Node, error) {
 	return nodes, nil
 }
 
+// LostWrites returns how many unsynced writes the crashes of machines have removed completely, and how many in part.
+func (c *Cluster) LostWrites() (lost, torn int) { return int(c.lost.Load()), int(c.torn.Load()) }
+
 // isReachable reports whether a node runs and is neither paused nor cut off from all others.
 func (c *Cluster) isReachable(id int) bool {
 	c.faultsMu.Lock()
@@ -56,8 +59,8 @@ func (c *Cluster) isPaused(m *member) bool {
 	return slices.Contains(c.faults, chaos.Fault{Kind: chaos.Pause, Node: strconv.Itoa(m.id)})
 }
 
-// Inject implements chaos.Cluster. A paused node continues to run, but its connections do not transfer data. Only brokers
-// can be wiped.
+// Inject implements chaos.Cluster. A paused node continues to run, but its connections do not transfer data. A controller
+// must be removed from the quorum before it is wiped, and added again afterwards.
 func (c *Cluster) Inject(_ context.Context, f chaos.Fault) error {
 	c.faultsMu.Lock()
 	defer c.faultsMu.Unlock()
@@ -73,7 +76,7 @@ func (c *Cluster) Inject(_ context.Context, f chaos.Fault) error {
 		return fmt.Errorf("quoratetest: the fault %s needs a node", f.Kind)
 	}
 	switch f.Kind {
-	case chaos.SlowDisk:
+	case chaos.SlowDisk, chaos.SlowNode:
 		if !canDelayDisks() {
 			return errors.New("slow disks are not possible with testing/synctest, because its time can stop while goroutines wait for mutexes")
 		}
@@ -81,13 +84,13 @@ func (c *Cluster) Inject(_ context.Context, f chaos.Fault) error {
 	case chaos.Kill:
 		m.kill()
 		return nil
+	case chaos.PowerLoss:
+		m.end(true)
+		return nil
 	case chaos.Restart:
 		m.kill()
 		return m.start()
 	case chaos.Wipe:
-		if m.role == node.Controller {
-			return fmt.Errorf("quoratetest: node %d is a controller; only brokers can be wiped", m.id)
-		}
 		m.kill()
 		if err := c.wipe(m); err != nil {
 			return err
@@ -162,6 +165,10 @@ func (c *Cluster) applyFaults() {
 		switch f.Kind {
 		case chaos.Pause:
 			l.To, l.Cut = chaos.Everyone, true
+		case chaos.SlowNode:
+			l.To, l.Delay, l.Jitter = chaos.Everyone, 0, f.Delay
+		case chaos.Reorder:
+			l.Delay, l.Jitter = 0, f.Delay
 		case chaos.Cut, chaos.Delay, chaos.Drop:
 		default:
 			continue
@@ -194,7 +201,7 @@ func (m *member) applyDiskFaults(faults []chaos.Fault) {
 		case f.Node != strconv.Itoa(m.id):
 		case f.Kind == chaos.FullDisk:
 			m.removeFaults = append(m.removeFaults, m.faults.Add(faultenv.Rule{Kind: "write", Err: env.ErrNoSpace}))
-		case f.Kind == chaos.SlowDisk:
+		case f.Kind == chaos.SlowDisk, f.Kind == chaos.SlowNode:
 			for _, kind := range []string{"write", "sync*"} {
 				m.removeFaults = append(m.removeFaults, m.faults.Add(faultenv.Rule{Kind: kind, Delay: f.Delay}))
 			}

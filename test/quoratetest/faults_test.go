@@ -75,3 +75,20 @@ func TestKillActiveController(t *testing.T) {
 		c.WaitISR()
 	})
 }
+
+// A controller that cannot write its term ends, but the process of the test does not.
+func TestElectionWithFullDisks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := quoratetest.New(t, quoratetest.Controllers(3), quoratetest.Brokers(0))
+		<-time.After(5 * time.Second) // until the controllers have nothing left to write
+		c.Kill(c.Controller())
+		for _, id := range []string{"1001", "1002", "1003"} {
+			if err := c.Inject(t.Context(), chaos.Fault{Kind: chaos.FullDisk, Node: id}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		<-time.After(5 * time.Second)
+		c.Heal()
+		c.Controller()
+	})
+}

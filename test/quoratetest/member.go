@@ -2,8 +2,11 @@ package quoratetest
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -33,6 +36,7 @@ type member struct {
 	syncTime          time.Duration    // of the disk, see Latency
 
 	mu      sync.Mutex // held while the node starts or ends
+	boots   int        // number of crashes of the machine
 	process *process   // nil if the node does not run
 }
 
@@ -55,6 +59,9 @@ func (m *member) env() *env.Env {
 func (m *member) start() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if err := m.writeBootID(); err != nil {
+		return err
+	}
 	m.cluster.network.Up(strconv.Itoa(m.id))
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &process{cancel: cancel, done: make(chan struct{})}
@@ -63,10 +70,15 @@ func (m *member) start() error {
 		m.socket.open(ctx)
 	}
 	logger := m.cluster.logs.logger(&p.ended).With("node", m.id)
+	e := m.env()
+	e.RaftStorage = raftStorage{fail: func(err error) {
+		logger.Error("the term or vote could not be written", "error", err)
+		m.vanish(p)
+	}}
 	go func() {
 		defer close(p.done)
 		err := node.Run(ctx, node.RunOptions{
-			Config: m.config, Env: m.env(), Logger: logger, Version: "quoratetest", Stderr: io.Discard,
+			Config: m.config, Env: e, Logger: logger, Version: "quoratetest", Stderr: io.Discard,
 			Exit: func(int) { m.vanish(p) },
 		})
 		if ctx.Err() == nil {
@@ -75,6 +87,20 @@ func (m *member) start() error {
 		}
 	}()
 	return nil
+}
+
+// writeBootID provides the file by which a broker on Linux distinguishes a crash of its process from a crash of its machine.
+func (m *member) writeBootID() error {
+	const dir = "/proc/sys/kernel/random"
+	if err := m.disk.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	file, err := m.disk.OpenFile(dir+"/boot_id", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(file, m.boots)
+	return errors.Join(err, file.Sync(), file.Close())
 }
 
 // vanish ends a process in the way of kill -9: from now on, nothing that it does has an effect outside of it.
@@ -89,7 +115,10 @@ func (m *member) vanish(p *process) {
 }
 
 // kill ends the node and waits for its goroutines. It does nothing if the node does not run.
-func (m *member) kill() {
+func (m *member) kill() { m.end(m.cluster.losesData) }
+
+// end is like kill. With losesPower, the machine of the node crashes too.
+func (m *member) end(losesPower bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.process == nil {
@@ -99,8 +128,11 @@ func (m *member) kill() {
 	m.vanish(m.process)
 	<-m.process.done
 	m.process = nil
-	if m.cluster.losesData && !crashed {
-		m.disk.Crash(rand.New(rand.NewPCG(rand.Uint64(), 0)))
+	if losesPower && !crashed {
+		loss := m.disk.Crash(rand.New(rand.NewPCG(rand.Uint64(), 0)))
+		m.cluster.lost.Add(int64(loss.Lost))
+		m.cluster.torn.Add(int64(loss.Torn))
+		m.boots++
 	} else {
 		m.disk.Restart()
 	}

@@ -71,21 +71,23 @@ func (c *Cluster) configure(m *member, o options) (err error) {
 	return err
 }
 
-// wipe replaces the data directory of a broker that does not run with a new one.
+// wipe replaces the data directory of a node that does not run with a new one.
 func (c *Cluster) wipe(m *member) error {
 	m.directory, m.disk = node.RandomUUID(), faultenv.NewDisk()
-	return c.format(m)
+	m.applyDiskFaults(nil)
+	defer m.applyDiskFaults(c.faults)
+	return c.format(m, m.role == node.Controller)
 }
 
-// format writes the data directory of a new node.
-func (c *Cluster) format(m *member) error {
+// format writes the data directory of a new node. joins is set for a controller that will be added to a running quorum.
+func (c *Cluster) format(m *member, joins bool) error {
 	cluster, err := image.ParseUUID(c.id)
 	if err != nil {
 		return err
 	}
-	o := node.FormatOptions{Config: m.config, ClusterID: cluster, DirectoryID: m.directory}
+	o := node.FormatOptions{Config: m.config, ClusterID: cluster, DirectoryID: m.directory, NoInitialControllers: joins}
 	for _, other := range c.nodes {
-		if m.role == node.Controller && other.role == node.Controller {
+		if m.role == node.Controller && other.role == node.Controller && !joins {
 			o.InitialControllers = append(o.InitialControllers, node.InitialController{
 				NodeID: image.BrokerID(other.id), RaftAddress: other.raft, DirectoryID: other.directory,
 			})

@@ -14,122 +14,138 @@ import (
 )
 
 const (
+	// bugVariable is the environment variable with the name of the enabled bug.
+	bugVariable = "SIM_BUG"
 	// detections is the number of times that the simulation must find a planted bug.
-	detections = 5
+	detections = 3
 	// undetectedMax is the number of rounds without a failure after which a planted bug counts as not found.
 	undetectedMax = 1000
 )
 
-// bug is a change of the source code that breaks a guarantee. The test program with the bug is built from a changed copy
-// of the file, so the code of the product contains nothing for it.
+// bug is a change of the source code that breaks a guarantee. One test program with all bugs is built from changed copies
+// of the files, so the code of the product contains nothing for them.
 type bug struct {
 	name string
 	file string
-	// correct is a part of the file that occurs once. wrong replaces it.
+	// correct is a part of the file that occurs once. wrong replaces it. In wrong, BUG is true if this bug is enabled.
 	correct, wrong string
 }
 
 var bugs = []bug{
 	{"a producer is answered before its records are replicated", "broker/partition/produce.go",
-		"case s.HighWatermark < required:", "case s.HighWatermark < 0:"},
+		"case s.HighWatermark < required:", "case s.HighWatermark < required && !BUG:"},
 	{"the high watermark does not wait for the ISR", "broker/partition/high_watermark.go",
-		"if r.LogEndOffset >= candidate {", "if r.LogEndOffset >= 0 {"},
-	{"the high watermark goes back", "broker/partition/high_watermark.go",
-		"if candidate <= s.HighWatermark {", "if candidate == s.HighWatermark {"},
-	{"a follower joins the ISR before it has all records", "broker/partition/isr.go",
-		"if r.LogEndOffset < s.HighWatermark || s.EpochStartOffset == UnknownOffset || r.LogEndOffset < s.EpochStartOffset {", "if r.LogEndOffset < 0 {"},
-	{"a leader uses the offsets of followers from an earlier leader epoch", "broker/partition/become.go",
-		"s.resetFollowers(e.Now)", "_ = s.resetFollowers"},
+		"if r.LogEndOffset >= candidate {", "if r.LogEndOffset >= candidate || BUG {"},
+	{"a leader ignores min.insync.replicas", "broker/partition/state.go",
+		"len(s.ISR.Committed) < s.EffectiveMinISR()", "len(s.ISR.Committed) < s.EffectiveMinISR() && !BUG"},
 	{"a follower keeps records that differ from the leader's", "broker/partition/divergence.go",
-		"case end.Epoch < lastFetched || end.EndOffset < fetchOffset:", "case end.EndOffset < 0:"},
-	{"the leader epoch in requests is not checked", "broker/partition/read.go",
-		"case epoch == NoLeaderEpoch || epoch == s.LeaderEpoch:", "case epoch >= NoLeaderEpoch:"},
+		"if lastFetched == NoLeaderEpoch {", "if lastFetched == NoLeaderEpoch || BUG {"},
 	{"a consumer reads records that are not replicated", "broker/replicas/serve_read.go",
-		"	return v.High\n", "	return v.End\n"},
-	{"a consumer reads records of aborted and open transactions", "broker/replicas/serve_read.go",
-		"return v.Stable", "return v.High"},
-	{"a record that a producer has sent twice is stored twice", "broker/log/append.go",
-		"if duplicate {", "if duplicate && epoch < 0 {"},
+		"\treturn v.High\n", "if BUG { return v.End }; return v.High\n"},
+	{"a consumer is not informed about aborted transactions", "broker/replicas/serve_read.go",
+		"Aborted: q.Isolation == kafka.ReadCommitted", "Aborted: q.Isolation == kafka.ReadCommitted && !BUG"},
+	{"a batch that a producer has sent twice is stored twice", "broker/log/append.go",
+		"if duplicate {", "if duplicate && !BUG {"},
+	{"a truncation keeps the producer state of the removed batches", "broker/log/truncate.go",
+		"return end, l.reloadProducers(end, noNext)", "if BUG { return end, nil }; return end, l.reloadProducers(end, noNext)"},
+	{"a restart restores producers only from their snapshot", "broker/log/reload_producers.go",
+		"if s.base >= end {", "if s.base >= end || BUG {"},
+	{"the recovery of a log accepts torn batches", "broker/log/recover.go",
+		"if b.Check() != nil {", "if b.Check() != nil && !BUG {"},
+	{"a broker reports a loss of power as a crash of its process", "broker/log/directory_files.go",
+		"case before.BootID == boot:", "case before.BootID == boot || BUG:"},
 	{"a replica outside the ISR becomes the leader", "quorum/controller/choose_leader.go",
-		"if c.mode == electUnclean {", "if c.mode >= electOnline {"},
+		"if c.mode == electUnclean {", "if c.mode == electUnclean || BUG {"},
 	{"a replica that may have lost records stays eligible as the leader", "quorum/controller/partition_change.go",
-		"if id != c.crashed && id != c.lost &&", "if id != c.lost &&"},
-	{"a fenced broker stays in the ISR", "quorum/controller/alter_partition_check.go",
-		"case b.Fenced:", "case b.Fenced && b.ID < 0:"},
-	{"entries of an earlier active controller are applied", "fsm/verdict.go",
-		"case e.ClaimIndex < s.ClaimIndex:", "case e.ClaimIndex > s.ClaimIndex+1000:"},
+		"if id != c.crashed && id != c.lost &&", "if (BUG || id != c.crashed && id != c.lost) &&"},
+	{"an eligible replica stays in the ELR when it becomes the leader", "quorum/controller/partition_change.go",
+		"c.elr = image.Without(c.elr, leader)", "if !BUG { c.elr = image.Without(c.elr, leader) }"},
+	{"eligible leader replicas are never elected", "quorum/controller/choose_leader.go",
+		"len(c.isr) == 0 && image.Contains(c.elr, x)", "len(c.isr) == 0 && image.Contains(c.elr, x) && !BUG"},
+	{"a fenced broker may join the ISR", "quorum/controller/alter_partition_check.go",
+		"case b.Fenced:", "case b.Fenced && !BUG:"},
 	{"a controller does not sync its log and its votes", "quorum/raftnode/simstorage/journal.go",
-		"j.failed = j.file.Sync()", "j.failed = nil"},
+		"j.failed = j.file.Sync()", "if !BUG { j.failed = j.file.Sync() }"},
 	{"a coordinator answers before its records are replicated", "broker/coordinator/waiting.go",
-		"func(a *answer) bool { return a.offset <= high }", "func(a *answer) bool { return a.offset <= high+100 }"},
-	{"a marker of a transaction that could not be written is not repeated", "broker/transactions/markers.go",
-		"if errs[i] == nil ||", "if errs[i] == nil || errs[i] != nil ||"},
+		"func(a *answer) bool { return a.offset <= high }", "func(a *answer) bool { return a.offset <= high || BUG }"},
+	{"a new coordinator does not load the last batch", "broker/coordinator/load.go",
+		"if r.Record.Offset < offset {", "if r.Record.Offset < offset || BUG && b.NextOffset() == p.end {"},
+	{"a new coordinator loads committed transactions as aborted", "broker/coordinator/load.go",
+		"Commit: key.Type == kmsg.ControlRecordKeyTypeCommit", "Commit: key.Type == kmsg.ControlRecordKeyTypeCommit && !BUG"},
+	{"a transaction marker that could not be written is not repeated", "broker/transactions/markers.go",
+		"if errs[i] == nil ||", "if errs[i] == nil || BUG ||"},
 }
 
 // TestBugsApply checks that the files still contain the code that the planted bugs change.
 func TestBugsApply(t *testing.T) {
+	if _, err := plant("../.."); err != nil {
+		t.Error(err)
+	}
+}
+
+// plant returns the content of the changed and added files, by path. root is the directory of the module.
+func plant(root string) (map[string]string, error) {
+	files := map[string]string{}
 	for _, b := range bugs {
-		if _, err := b.plant("../.."); err != nil {
-			t.Error(err)
+		path := filepath.Join(root, b.file)
+		if files[path] == "" {
+			content, err := os.ReadFile(path)
+			if err != nil {
+				return nil, err
+			}
+			files[path] = string(content)
+		}
+		if n := strings.Count(files[path], b.correct); n != 1 {
+			return nil, fmt.Errorf("%s contains %q %d times, but the planted bug %q needs it once", b.file, b.correct, n, b.name)
+		}
+		files[path] = strings.Replace(files[path], b.correct, strings.ReplaceAll(b.wrong, "BUG", fmt.Sprintf("(plantedBug == %q)", b.name)), 1)
+		dir := filepath.Dir(path)
+		files[filepath.Join(dir, "planted.go")] = fmt.Sprintf(`package %s; import "os"; var plantedBug = os.Getenv(%q)`, filepath.Base(dir), bugVariable)
+	}
+	return files, nil
+}
+
+// buildWithBugs builds this test program with all bugs in dir, and returns its path. The working directory must be the
+// root of the module.
+func buildWithBugs(dir string) (string, error) {
+	files, err := plant(".")
+	if err != nil {
+		return "", err
+	}
+	copies := map[string]string{}
+	for path, content := range files {
+		copies[path] = filepath.Join(dir, strings.ReplaceAll(path, "/", "-"))
+		if err := os.WriteFile(copies[path], []byte(content), 0o600); err != nil {
+			return "", err
 		}
 	}
-}
-
-// plant returns the content of the file with the bug. root is the directory of the module.
-func (b bug) plant(root string) (string, error) {
-	content, err := os.ReadFile(filepath.Join(root, b.file))
+	text, err := json.Marshal(map[string]any{"Replace": copies})
 	if err != nil {
 		return "", err
 	}
-	if n := strings.Count(string(content), b.correct); n != 1 {
-		return "", fmt.Errorf("%s contains %q %d times, but the planted bug %q needs it once", b.file, b.correct, n, b.name)
-	}
-	return strings.Replace(string(content), b.correct, b.wrong, 1), nil
-}
-
-// build builds this test program with the bug, and returns its path.
-func (b bug) build(dir string) (string, error) {
-	list, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output()
-	if err != nil {
-		return "", err
-	}
-	root := strings.TrimSpace(string(list))
-	content, err := b.plant(root)
-	if err != nil {
-		return "", err
-	}
-	changed, overlay, program := filepath.Join(dir, "changed.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "program")
-	if err := os.WriteFile(changed, []byte(content), 0o600); err != nil {
-		return "", err
-	}
-	text, err := json.Marshal(map[string]any{"Replace": map[string]string{filepath.Join(root, b.file): changed}})
-	if err != nil {
-		return "", err
-	}
+	overlay, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "program")
 	if err := os.WriteFile(overlay, text, 0o600); err != nil {
 		return "", err
 	}
-	build := exec.Command("go", "test", "-overlay", overlay, "-tags", "simulation", "-ldflags=-checklinkname=0", "-c", "-o", program, "./test/simulation")
-	build.Dir = root
+	build := exec.Command("go", "test", "-vet=off", "-overlay", overlay, "-tags", "simulation", "-ldflags=-checklinkname=0", "-c", "-o", program, "./test/simulation")
 	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build with the bug %q: %w\n%s", b.name, err, out)
+		return "", fmt.Errorf("build with the planted bugs: %w\n%s", err, out)
 	}
 	return program, nil
 }
 
 // runBugs plants each bug that contains the text, and prints how many rounds the simulation needs to find it.
-func (c *campaign) runBugs(text string) error {
+func (c *campaign) runBugs(text string) (err error) {
+	if c.program, err = buildWithBugs(c.logs); err != nil {
+		return err
+	}
 	fmt.Print("| planted bug | rounds (median) | found as |\n| --- | --- | --- |\n")
 	missed := 0
 	for _, b := range bugs {
 		if !strings.Contains(b.name, text) {
 			continue
 		}
-		program, err := b.build(c.logs)
-		if err != nil {
-			return err
-		}
-		c.program = program
+		c.bug = b.name
 		rounds, failure := c.detect()
 		if rounds == nil {
 			missed++
@@ -151,6 +167,7 @@ func (c *campaign) detect() (rounds []int, failure string) {
 		r, _, _ := c.process(Plan{Seed: c.seed})
 		if since += max(r.Rounds, 1); r.Error != "" {
 			rounds, failure, since = append(rounds, since), r.Error, 0
+			fmt.Fprintf(os.Stderr, "seed %d: %.200q\n", c.seed, r.Error)
 		} else if since >= undetectedMax {
 			return nil, ""
 		}

@@ -3,7 +3,6 @@
 package simulation
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -18,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	"github.com/quorate/quorate/internal/chaos"
@@ -26,8 +26,6 @@ import (
 const (
 	// repeats is the number of runs that show how often a seed fails.
 	repeats = 20
-	// processMax is the real time after which a run is stopped.
-	processMax = 3 * time.Minute
 	// outputLines is the number of lines that are printed of the output of a run without a result.
 	outputLines = 40
 )
@@ -37,6 +35,7 @@ type campaign struct {
 	rounds, jobs int
 	seed         uint64
 	program      string
+	bug          string // name of the planted bug that the program enables
 	logs         string // directory for the output of failed runs
 
 	mu     sync.Mutex
@@ -52,7 +51,7 @@ type failure struct {
 }
 
 func newCampaign() (*campaign, error) {
-	c := &campaign{jobs: runtime.NumCPU(), seed: rand.Uint64N(1_000_000_000), total: Result{Faults: map[chaos.Kind]int{}}}
+	c := &campaign{bug: os.Getenv(bugVariable), jobs: runtime.NumCPU(), seed: rand.Uint64N(1_000_000_000), total: Result{Faults: map[chaos.Kind]int{}}}
 	var err error
 	if c.program, err = os.Executable(); err != nil {
 		return nil, err
@@ -94,7 +93,9 @@ func (c *campaign) run() error {
 		return os.Remove(c.logs)
 	}
 	for _, f := range c.failed {
-		fmt.Print(c.explain(f))
+		if os.Getenv("EXPLAIN") != "0" {
+			fmt.Print(c.explain(f))
+		}
 	}
 	return fmt.Errorf("%d of %d runs failed; their logs are in %s", len(c.failed), (c.rounds+roundsPerCluster-1)/roundsPerCluster, c.logs)
 }
@@ -105,7 +106,7 @@ func (c *campaign) try(p Plan) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cpu += cpu
-	c.total.Rounds += r.Rounds
+	c.total.Rounds += r.Rounds - r.Empty
 	c.total.Virtual += r.Virtual
 	for kind, n := range r.Faults {
 		c.total.Faults[kind] += n
@@ -126,20 +127,25 @@ func (c *campaign) process(p Plan) (r Result, cpu time.Duration, output []byte) 
 	if err != nil {
 		panic(err)
 	}
-	run := exec.Command(c.program, "-test.run", "^TestPlan$", "-test.timeout", processMax.String())
-	run.Env = append(os.Environ(), planVariable+"="+string(text), "GOMAXPROCS=1", "GOGC=800", "GOMEMLIMIT=1GiB")
+	run := exec.Command(c.program, "-test.run", "^TestPlan$")
+	run.Env = append(os.Environ(), planVariable+"="+string(text), bugVariable+"="+c.bug, "GOMAXPROCS=1")
 	output, err = run.CombinedOutput()
 	if run.ProcessState != nil {
 		cpu = run.ProcessState.UserTime() + run.ProcessState.SystemTime()
 	}
-	_, line, found := strings.Cut("\n"+string(output), "\n"+resultPrefix)
+	return parseResult(string(output), err), cpu, output
+}
+
+// parseResult returns the result in the output of a process. exit is the error of the process. A process can fail without
+// a broken guarantee, for example with a panic.
+func parseResult(output string, exit error) (r Result) {
+	_, line, _ := strings.Cut("\n"+output, "\n"+resultPrefix)
 	line, _, _ = strings.Cut(line, "\n")
-	if err := json.Unmarshal([]byte(line), &r); found && err == nil {
-		return r, cpu, output
+	if err := cmp.Or(exit, json.Unmarshal([]byte(line), &r)); err != nil && r.Error == "" {
+		lines := strings.Split(strings.TrimSpace(output), "\n")
+		r.Error = fmt.Sprintf("the process has failed: %v\n%s", err, strings.Join(lines[:min(len(lines), outputLines)], "\n"))
 	}
-	lines := bytes.Split(bytes.TrimSpace(output), []byte("\n"))
-	r.Error = fmt.Sprintf("the process ended without a result: %v\n%s", err, bytes.Join(lines[:min(len(lines), outputLines)], []byte("\n")))
-	return r, cpu, output
+	return r
 }
 
 // table returns the number of injected faults by kind, and the speed.
@@ -157,14 +163,16 @@ func (c *campaign) table() string {
 func (c *campaign) explain(f failure) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\nseed %d: %s\n", f.plan.Seed, f.result.Error)
-	n, _ := c.failures(f.plan, repeats)
+	n := c.failures(f.plan, repeats)
 	fmt.Fprintf(&b, "%d of %d repeats failed. Run it again: make sim ROUNDS=%d SEED=%d\n", n, repeats, roundsPerCluster, f.plan.Seed)
 	if n == 0 {
 		return b.String()
 	}
-	p := c.shorten(Plan{Seed: f.plan.Seed, Rounds: f.plan.rounds()[:max(f.result.Rounds, 1)]})
+	short := shorten(f.plan.rounds()[:cmp.Or(f.result.Rounds, roundsPerCluster)], func(rounds []chaos.Round) bool {
+		return c.failures(Plan{Seed: f.plan.Seed, Rounds: rounds}, 1) > 0
+	})
 	b.WriteString("These faults are needed:\n")
-	for i, round := range p.Rounds {
+	for i, round := range short {
 		for _, e := range round {
 			fmt.Fprintf(&b, "  round %d: %v\n", i, e)
 		}
@@ -172,12 +180,11 @@ func (c *campaign) explain(f failure) string {
 	return b.String()
 }
 
-// failures runs a plan up to n times, and returns how many runs failed. It stops after max failures if max is given.
-func (c *campaign) failures(p Plan, n int, limit ...int) (failed int, err error) {
-	most := cmp.Or(append(limit, n)...)
+// failures runs a plan up to 20 times, and returns how many runs failed. It stops after most failures.
+func (c *campaign) failures(p Plan, most int) (failed int) {
 	var workers sync.WaitGroup
 	var mu sync.Mutex
-	left := n
+	left := repeats
 	for range c.jobs {
 		workers.Go(func() {
 			for {
@@ -191,39 +198,60 @@ func (c *campaign) failures(p Plan, n int, limit ...int) (failed int, err error)
 				if r, _, _ := c.process(p); r.Error != "" {
 					mu.Lock()
 					failed++
-					err = errors.New(r.Error)
 					mu.Unlock()
 				}
 			}
 		})
 	}
 	workers.Wait()
-	return failed, err
+	return failed
 }
 
-// shorten removes rounds and faults as long as one of several repeats still fails.
-func (c *campaign) shorten(p Plan) Plan {
-	fails := func(rounds []chaos.Round) bool {
-		n, _ := c.failures(Plan{Seed: p.Seed, Rounds: rounds}, repeats, 1)
-		return n > 0
-	}
-	for i := 0; i < len(p.Rounds); {
-		if less := slices.Delete(slices.Clone(p.Rounds), i, i+1); len(less) > 0 && fails(less) {
-			p.Rounds = less
-			continue
-		}
-		i++
-	}
-	for i := range p.Rounds {
-		for e := 0; e < len(p.Rounds[i]); {
-			less := slices.Clone(p.Rounds)
-			less[i] = slices.Delete(slices.Clone(less[i]), e, e+1)
-			if fails(less) {
-				p.Rounds = less
-				continue
+// shorten removes rounds and faults as long as the schedule still fails.
+func shorten(rounds []chaos.Round, fails func([]chaos.Round) bool) []chaos.Round {
+	for size := len(rounds) - 1; size > 0; size /= 2 { // most failures need only the last round
+		for i := 0; i+size <= len(rounds) && size < len(rounds); {
+			if less := slices.Delete(slices.Clone(rounds), i, i+size); fails(less) {
+				rounds = less
+			} else {
+				i += size
 			}
-			e++
 		}
 	}
-	return p
+	for i := range rounds {
+		for e := 0; e < len(rounds[i]); {
+			less := slices.Clone(rounds)
+			if less[i] = slices.Delete(slices.Clone(less[i]), e, e+1); fails(less) {
+				rounds = less
+			} else {
+				e++
+			}
+		}
+	}
+	return rounds
+}
+
+func TestShorten(t *testing.T) {
+	rounds := Plan{Seed: 1}.rounds()
+	needed := chaos.Round{rounds[3][0], rounds[17][len(rounds[17])-1]}
+	short := shorten(rounds, func(rounds []chaos.Round) bool {
+		all := slices.Concat(rounds...)
+		return slices.Contains(all, needed[0]) && slices.Contains(all, needed[1])
+	})
+	if len(short) != 2 || !slices.Equal(slices.Concat(short...), needed) {
+		t.Errorf("got %v, want %v", short, needed)
+	}
+}
+
+func TestFailedProcessIsAFailure(t *testing.T) {
+	const passed = resultPrefix + `{"rounds":3}` + "\n"
+	if r := parseResult(passed, nil); r.Rounds != 3 || r.Error != "" {
+		t.Errorf("a run that has passed: %+v", r)
+	}
+	if r := parseResult(passed+"panic: deadlock", errors.New("exit status 2")); !strings.Contains(r.Error, "deadlock") {
+		t.Errorf("a panic after the result: %+v", r)
+	}
+	if r := parseResult("PASS", nil); r.Error == "" {
+		t.Errorf("no result: %+v", r)
+	}
 }

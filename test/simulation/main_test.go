@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"os"
 	"testing"
-
-	"github.com/quorate/quorate/internal/chaos"
 )
 
 // planVariable is the environment variable with the JSON of the plan for TestPlan.
@@ -46,6 +44,8 @@ func TestPlan(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	tuneProcess()
+	go watchProcess()
 	var r Result
 	defer func() {
 		line, _ := json.Marshal(r)
@@ -63,5 +63,3 @@ func TestRoundsHaveFaults(t *testing.T) {
 		}
 	}
 }
-
-var _ chaos.Cluster = (*supervisor)(nil)

@@ -7,72 +7,41 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/quorate/quorate/internal/chaos"
+	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/test/quoratetest"
 )
 
 const (
-	// roundsPerCluster is the number of rounds for which one cluster is used.
-	roundsPerCluster = 10
 	// roundMin is the shortest virtual time of a round.
 	roundMin = 5 * time.Second
 	// recoveryMax is the longest time in which a cluster must recover after all faults have ended.
 	recoveryMax = 30 * time.Second
-	// latencyMax is the maximum latency of a connection, and of a sync of a disk.
-	latencyMax = 20 * time.Millisecond
 	// finishMax limits the time of the checks at the end of a run.
 	finishMax = 2 * time.Minute
 
-	topic  = "orders" // all clients without transactions write to it
-	copies = "copies" // receives a copy of each record of topic
+	topic      = "orders" // all clients without transactions write to it
+	copies     = "copies" // receives a copy of each record of topic
+	group      = "readers"
+	partitions = 2 // of both topics
 )
-
-// settings make many events frequent: small segments, and a metadata snapshot after few entries.
-var settings = map[string]string{
-	"segment.bytes":                 "65536",
-	"replica.lag.time.max.ms":       "2000",
-	"metadata.log.snapshot.entries": "200",
-	"metadata.log.trailing.entries": "100",
-}
-
-// Plan selects the faults of one run.
-type Plan struct {
-	Seed uint64 `json:"seed"`
-	// Rounds replaces the rounds that belong to the seed, unless it is nil.
-	Rounds []chaos.Round `json:"rounds,omitempty"`
-}
 
 // Result describes one run.
 type Result struct {
 	// Rounds is the number of rounds that were run, including the failed one.
 	Rounds int `json:"rounds"`
+	// Empty is the number of these rounds in which all faults were skipped. They do not count for a campaign.
+	Empty int `json:"empty"`
 	// Virtual is the virtual time that has passed.
 	Virtual time.Duration `json:"virtual"`
 	// Faults contains how many faults of each kind were injected.
 	Faults map[chaos.Kind]int `json:"faults"`
 	// Error is the first violation, or empty.
 	Error string `json:"error,omitempty"`
-}
-
-// rounds returns the rounds of the plan.
-func (p Plan) rounds() []chaos.Round {
-	if p.Rounds != nil {
-		return p.Rounds
-	}
-	nodes := []chaos.Node{{ID: 1, Broker: true}, {ID: 2, Broker: true}, {ID: 3, Broker: true},
-		{ID: 1001, Controller: true}, {ID: 1002, Controller: true}, {ID: 1003, Controller: true}}
-	s := chaos.Schedule{Seed: p.Seed, Nodes: nodes, Kinds: append(slices.Clone(chaos.Kinds), chaos.Clock),
-		Roles: []string{"leader:" + topic + "-0", "follower:" + topic + "-0", "coordinator:readers"}, KillLosesData: true}
-	var rounds []chaos.Round
-	for n := range roundsPerCluster {
-		rounds = append(rounds, s.Round(n))
-	}
-	return rounds
 }
 
 // Run runs one cluster with the faults of a plan, and stores the result in r. If a guarantee is broken, it also fails t.
@@ -89,48 +58,60 @@ func Run(t *testing.T, p Plan, r *Result) {
 	})
 }
 
-func (r *Result) run(t *testing.T, p Plan) (err error) {
-	options := []quoratetest.Option{quoratetest.Controllers(3), quoratetest.LoseUnsynced(), quoratetest.Latency(latencyMax)}
-	for key, value := range settings {
-		options = append(options, quoratetest.Set(key, value))
+func (r *Result) run(t *testing.T, p Plan) error {
+	c := quoratetest.New(t, p.options()...)
+	defer func() { r.Faults["lost write"], r.Faults["torn write"] = c.LostWrites() }()
+	c.CreateTopic(topic, partitions)
+	c.CreateTopic(copies, partitions)
+	access, release, err := c.Access().Share()
+	if err != nil {
+		return err
 	}
-	c := quoratetest.New(t, options...)
-	c.CreateTopic(topic, 3)
-	c.CreateTopic(copies, 3)
-	w, err := startWorkload(c.Access(), p.Seed)
+	defer release()
+	w, err := startWorkload(access, p.Seed)
 	if err != nil {
 		return err
 	}
 	defer w.stop()
-	s := &supervisor{Cluster: c, killed: make(map[string]bool)}
-	ctx, cancel := context.WithCancel(t.Context())
-	var supervision sync.WaitGroup
-	defer supervision.Wait()
-	supervision.Go(func() { s.run(ctx) })
-	defer cancel()
+	o, err := newOperator(c, w, p.Seed)
+	if err != nil {
+		return err
+	}
+	defer o.close()
 	for n, round := range p.rounds() {
 		r.Rounds++
 		wait := time.After(roundMin)
-		injected, err := round.Run(ctx, s, recoveryMax)
-		for _, i := range injected {
-			if i.Skipped == "" {
-				r.Faults[i.Fault.Kind]++
-			}
-		}
+		injected, err := round.Run(t.Context(), o, recoveryMax)
+		r.count(injected)
 		if err == nil {
-			err = w.check(ctx)
+			err = w.check(t.Context())
 		}
-		if err != nil {
+		if err = errors.Join(w.observer.Err(), w.consumers.Err(), err); err != nil {
 			return fmt.Errorf("round %d: %w", n, err)
 		}
 		<-wait
 	}
-	return w.finish(ctx)
+	return w.finish(t.Context())
+}
+
+// count adds the faults of a round to the result.
+func (r *Result) count(round []chaos.Injected) {
+	tally := chaos.Tally{}
+	tally.Add(round)
+	for kind, shapes := range tally {
+		for _, n := range shapes {
+			r.Faults[kind] += n
+		}
+	}
+	if !slices.ContainsFunc(round, func(i chaos.Injected) bool { return i.Skipped == "" && slices.Contains(faults, i.Fault.Kind) }) {
+		r.Empty++
+	}
 }
 
 // workload are the clients of a cluster. They check what they observe.
 type workload struct {
 	access    chaos.Access
+	pace      *pace
 	observer  *chaos.Observer
 	admins    *chaos.Admins
 	consumers *chaos.Consumers
@@ -141,12 +122,13 @@ type workload struct {
 }
 
 func startWorkload(a chaos.Access, seed uint64) (*workload, error) {
-	w := &workload{access: a, observer: chaos.Observe(a), ends: map[int32]int64{}}
-	w.consumers = chaos.StartConsumers(a, topic, "readers", 2)
+	w := &workload{access: a, pace: newPace(), observer: chaos.Observe(a), ends: map[int32]int64{}}
+	a.Pace = w.pace.wait
+	w.consumers = chaos.StartConsumers(a, topic, group, 2)
 	w.pipeline = chaos.StartPipeline(a, topic, copies, 1)
 	var err error
-	if w.admins, err = chaos.StartAdmins(a, 1, seed); err == nil {
-		w.producers, err = chaos.StartProducers(a, topic, chaos.ProducerOptions{Idempotent: 1, Plain: 1, Pause: 200 * time.Millisecond})
+	if w.admins, err = chaos.StartAdmins(a, 2, seed); err == nil {
+		w.producers, err = chaos.StartProducers(a, topic, chaos.ProducerOptions{Idempotent: 1, Plain: 1, Pause: 50 * time.Millisecond})
 	}
 	if err != nil {
 		w.stop()
@@ -159,17 +141,27 @@ func (w *workload) check(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryMax)
 	defer cancel()
 	acks := w.producers.Acks()
+	for ; len(acks) == w.checked; acks = w.producers.Acks() {
+		if !env.Sleep(ctx, retryPause) {
+			return fmt.Errorf("no record was acknowledged in the round, or within %v after it", recoveryMax)
+		}
+	}
 	ends, err := w.access.EndOffsets(ctx, topic)
 	if err != nil {
 		return err
 	}
 	from := w.ends
+	for p, before := range from {
+		if ends[p] < before {
+			return fmt.Errorf("%s-%d: the high watermark decreased from %d to %d", topic, p, before, ends[p])
+		}
+	}
 	for _, a := range acks[w.checked:] {
 		from[a.Partition] = min(from[a.Partition], a.Offset)
 	}
 	err = w.access.CheckReplicas(ctx, topic, acks[w.checked:], from)
 	w.checked, w.ends = len(acks), ends
-	return errors.Join(err, w.observer.Err(), w.consumers.Err())
+	return errors.Join(err, w.consumers.CheckOffsets(ctx))
 }
 
 // finish stops the clients and checks what needs the complete history.
@@ -178,7 +170,10 @@ func (w *workload) finish(ctx context.Context) error {
 	defer cancel()
 	w.admins.Stop()
 	w.producers.Stop()
-	return errors.Join(w.admins.Err(), w.consumers.Finish(ctx, w.producers.Acks()), w.pipeline.Finish(ctx), w.observer.Err())
+	w.pace.hurry(finishMax)
+	acks := w.producers.Acks()
+	return errors.Join(w.admins.Err(), w.access.CheckReplicas(ctx, topic, acks, nil), w.consumers.Finish(ctx, acks), w.pipeline.Finish(ctx),
+		w.observer.CatchUp(ctx), w.observer.Err())
 }
 
 func (w *workload) stop() {

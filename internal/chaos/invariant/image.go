@@ -30,6 +30,11 @@ var Always = []Predicate{
 	{"RecoveringAlone", eachPartition(recoveringAlone)},
 	{"ReassignmentSetsWithinReplicas", eachPartition(reassignmentSetsWithinReplicas)},
 	{"DirectoryOfOneBroker", directoryOfOneBroker},
+}
+
+// Derived contains further conditions that are true after every record. They compare the image with one that is built
+// again, which takes much longer.
+var Derived = []Predicate{
 	{"IndexesEqualRecomputation", IndexesEqualRecomputation},
 	{"SnapshotRoundTrip", SnapshotRoundTrip},
 }
@@ -42,11 +47,14 @@ var AtRest = []Predicate{
 	{"LeaderlessOnlyIfNoneCanLead", eachPartition(leaderlessOnlyIfNoneCanLead)},
 }
 
-// Image checks the conditions in Always.
-func Image(im *image.Image) error { return check(im, Always) }
+// Quick checks the conditions in Always.
+func Quick(im *image.Image) error { return check(im, Always) }
 
-// Rest checks the conditions in Always and AtRest. It must be called only after a complete decision.
-func Rest(im *image.Image) error { return errors.Join(check(im, Always), check(im, AtRest)) }
+// Image checks the conditions in Always and Derived.
+func Image(im *image.Image) error { return errors.Join(Quick(im), check(im, Derived)) }
+
+// Rest checks the conditions in Always, Derived and AtRest. It must be called only after a complete decision.
+func Rest(im *image.Image) error { return errors.Join(Image(im), check(im, AtRest)) }
 
 func check(im *image.Image, predicates []Predicate) error {
 	var errs []error

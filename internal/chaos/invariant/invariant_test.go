@@ -76,7 +76,7 @@ func TestImagePredicatesFail(t *testing.T) {
 		"LeaderlessOnlyIfNoneCanLead":    {Replicas: []int32{1, 2}, Isr: []int32{1}},
 	}
 	elsewhere := []string{"ISRWithinReplicas", "DirectoryOfOneBroker", "IndexesEqualRecomputation", "SnapshotRoundTrip"}
-	for _, p := range slices.Concat(invariant.Always, invariant.AtRest) {
+	for _, p := range slices.Concat(invariant.Always, invariant.Derived, invariant.AtRest) {
 		if violations[p.Name] == nil && !slices.Contains(elsewhere, p.Name) {
 			t.Errorf("no image violates %s", p.Name)
 		}

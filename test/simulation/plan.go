@@ -1,0 +1,120 @@
+//go:build simulation
+
+package simulation
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/quorate/quorate/internal/chaos"
+	"github.com/quorate/quorate/test/quoratetest"
+)
+
+const (
+	// roundsPerCluster is the number of rounds for which one cluster is used.
+	roundsPerCluster = 25
+	// controllers is the size of the quorum. Their ids begin with firstController.
+	controllers, firstController = 3, 1001
+	// latencyMax is the maximum latency of a connection, and of a sync of a disk.
+	latencyMax = 10 * time.Millisecond
+	// shortFaultMax is the longest fault in a cluster with shortTimes. It is longer than all of these times.
+	shortFaultMax = 3500 * time.Millisecond
+	// One of longEvery clusters has long faults, which also exceed the timeouts of groups, transactions and connections.
+	longEvery = 32
+	// One of spareEvery clusters has a fourth broker, so that moves copy records.
+	spareEvery = 5
+	// One of changeEvery rounds contains a change by the operator.
+	changeEvery = 3
+)
+
+// faults contains the kinds of faults of the simulation. Those that occur twice are twice as frequent.
+var faults = slices.Concat(chaos.Kinds, []chaos.Kind{chaos.Clock, chaos.Reorder, chaos.SlowNode, chaos.PowerLoss, chaos.PowerLoss, chaos.Cut})
+
+// settings make rare events frequent: new segments, snapshots of the metadata, and changes of ISRs.
+var settings = map[string]string{
+	"segment.ms":                           "40000",
+	"replica.lag.time.max.ms":              "1000",
+	"metadata.log.snapshot.entries":        "100",
+	"metadata.log.trailing.entries":        "10",
+	"offsets.topic.num.partitions":         "1",
+	"transaction.state.log.num.partitions": "1",
+}
+
+// shortTimes let a failover and the recovery from it fit into roundMin. The election timeout is longer than its default,
+// because the heartbeats of Raft are the largest cost of an idle cluster.
+var shortTimes = map[string]string{
+	"broker.session.timeout.ms":             "1200",
+	"controller.quorum.election.timeout.ms": "750",
+}
+
+// Plan selects the cluster and the faults of one run.
+type Plan struct {
+	Seed uint64 `json:"seed"`
+	// Rounds replaces the rounds that belong to the seed, unless it is nil.
+	Rounds []chaos.Round `json:"rounds,omitempty"`
+}
+
+func (p Plan) hasLongFaults() bool { return p.Seed%longEvery == 0 }
+
+func (p Plan) brokers() int {
+	if p.Seed%spareEvery == 0 {
+		return 4
+	}
+	return 3
+}
+
+func (p Plan) options() []quoratetest.Option {
+	values := maps.Clone(settings)
+	if !p.hasLongFaults() {
+		maps.Copy(values, shortTimes)
+	}
+	options := []quoratetest.Option{quoratetest.Controllers(controllers), quoratetest.Brokers(p.brokers()), quoratetest.Latency(latencyMax)}
+	for key, value := range values {
+		options = append(options, quoratetest.Set(key, value))
+	}
+	return options
+}
+
+// rounds returns the rounds of the plan.
+func (p Plan) rounds() []chaos.Round {
+	if p.Rounds != nil {
+		return p.Rounds
+	}
+	s := chaos.Schedule{Seed: p.Seed, Kinds: faults, Roles: []string{"leader:" + topic + "-0", "follower:" + topic + "-0", "leader:__consumer_offsets-0"}}
+	if !p.hasLongFaults() {
+		s.FaultMax = shortFaultMax
+	}
+	for i := range p.brokers() {
+		s.Nodes = append(s.Nodes, chaos.Node{ID: 1 + i, Broker: true})
+	}
+	for i := range controllers {
+		s.Nodes = append(s.Nodes, chaos.Node{ID: firstController + i, Controller: true})
+	}
+	draw := rand.New(rand.NewPCG(p.Seed, roundsPerCluster))
+	var rounds []chaos.Round
+	for n := range roundsPerCluster {
+		round := s.Round(n)
+		if draw.IntN(changeEvery) == 0 {
+			round = append(round, drawChange(draw))
+			slices.SortStableFunc(round, func(a, b chaos.Event) int { return cmp.Compare(a.At, b.At) })
+		}
+		rounds = append(rounds, round)
+	}
+	return rounds
+}
+
+// drawChange returns a change by the operator. It begins while the faults of the round begin.
+func drawChange(draw *rand.Rand) chaos.Event {
+	f := chaos.Fault{Kind: move, Node: fmt.Sprintf("%s-%d", topic, draw.IntN(partitions))}
+	switch draw.IntN(6) {
+	case 0:
+		f = chaos.Fault{Kind: replace, Node: fmt.Sprintf("controller-%d", firstController+draw.IntN(controllers))}
+	case 1, 2:
+		f = chaos.Fault{Kind: transfer}
+	}
+	return chaos.Event{At: time.Millisecond << draw.IntN(10), Fault: f}
+}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/quorate/quorate/internal/chaos"
@@ -27,6 +28,8 @@ const (
 	longEvery = 32
 	// One of spareEvery clusters has a fourth broker, so that moves copy records.
 	spareEvery = 5
+	// One of blackoutEvery rounds is a blackout.
+	blackoutEvery = 12
 	// One of changeEvery rounds contains a change by the operator.
 	changeEvery = 3
 )
@@ -98,6 +101,9 @@ func (p Plan) rounds() []chaos.Round {
 	var rounds []chaos.Round
 	for n := range roundsPerCluster {
 		round := s.Round(n)
+		if draw.IntN(blackoutEvery) == 0 {
+			round = drawBlackout(draw)
+		}
 		if draw.IntN(changeEvery) == 0 {
 			round = append(round, drawChange(draw))
 			slices.SortStableFunc(round, func(a, b chaos.Event) int { return cmp.Compare(a.At, b.At) })
@@ -105,6 +111,26 @@ func (p Plan) rounds() []chaos.Round {
 		rounds = append(rounds, round)
 	}
 	return rounds
+}
+
+// drawBlackout returns a round in which the last copy of some data is at risk. Independent faults rarely combine in this way.
+func drawBlackout(draw *rand.Rand) chaos.Round {
+	event := func(atMs, forMs int, kind chaos.Kind, node int) chaos.Event {
+		return chaos.Event{At: time.Duration(atMs) * time.Millisecond, For: time.Duration(forMs) * time.Millisecond, Fault: chaos.Fault{Kind: kind, Node: strconv.Itoa(node)}}
+	}
+	order, gap := draw.Perm(3), draw.IntN(600)
+	if draw.IntN(3) == 0 { // all controllers lose power
+		var round chaos.Round
+		for _, i := range order {
+			round = append(round, event(0, 100+draw.IntN(1000), chaos.PowerLoss, firstController+i))
+		}
+		return round
+	}
+	return chaos.Round{ // the last member of the ISR loses power and returns first (KIP-966)
+		event(0, 3000+draw.IntN(500), chaos.Kill, 1+order[0]),
+		event(gap, 3000+draw.IntN(500)-gap, chaos.Kill, 1+order[1]),
+		event(gap+draw.IntN(1000), 100, chaos.PowerLoss, 1+order[2]),
+	}
 }
 
 // drawChange returns a change by the operator. It begins while the faults of the round begin.

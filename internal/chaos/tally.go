@@ -31,6 +31,9 @@ func (t Tally) Add(round []Injected) {
 
 // String returns a table with one line for each kind.
 func (t Tally) String() string {
+	if len(t) == 0 {
+		return ""
+	}
 	var b strings.Builder
 	b.WriteString("FAULT      COUNT  OF THESE\n")
 	for _, kind := range slices.Sorted(maps.Keys(t)) {

@@ -104,10 +104,14 @@ func (s *supervisor) usage(id string) (*chaos.Usage, error) {
 
 // unreachable returns an error if a process that still runs has not applied its rules.
 func (p *process) unreachable(err error) error {
+	wait := killWait // a node that is ending closes the connection before its process ends
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		wait = 0
+	}
 	select {
 	case <-p.ended:
 		return nil
-	case <-time.After(stopPoll): // the connection may end a little earlier than the process
+	case <-time.After(wait):
 	}
 	if !p.alive() {
 		return nil

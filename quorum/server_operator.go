@@ -60,7 +60,7 @@ func (s *operatorServer) AlterConfigs(ctx context.Context, r *controllerpb.Alter
 // principal and the request id of cause, which is the cause of the request that changed the configs.
 func applyConfigs(cause *metadatapb.Cause, affected controller.AffectedTopics) *eventloop.Operation {
 	return &eventloop.Operation{
-		Cause:  &metadatapb.Cause{Name: "ApplyConfigs", Principal: cause.GetPrincipal(), RequestId: cause.GetRequestId()},
+		Cause:  &metadatapb.Cause{Name: "ApplyConfigs", Principal: cause.GetPrincipal(), Address: cause.GetAddress(), RequestId: cause.GetRequestId()},
 		Decide: func(v controller.View) eventloop.Plan { return eventloop.PlanOf(controller.ApplyConfigs(v, affected)) },
 		Size:   eventloop.EveryPartition,
 	}

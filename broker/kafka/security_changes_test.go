@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security/acl/acltest"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 func createACLs(text string) *kmsg.CreateACLsRequest {
@@ -145,6 +146,10 @@ func TestPasswordWithoutTLSIsRefused(t *testing.T) {
 			t.Error("the user was created")
 		}
 	})
+	withLogins(t, func(t *testing.T, r *loginRig) {
+		r.b.SetMetadataVersion(image.MetadataVersion)
+		wantItems(t, do[*kmsg.AlterUserSCRAMCredentialsResponse](r.dial(), upsertUsers("carol")).Results, "carol 0", userCode)
+	}, onlyTLS(certs.AuthNone))
 }
 
 func TestClientQuotasOverKafka(t *testing.T) {

@@ -13,9 +13,7 @@ import (
 
 // SetMetadataVersion finalizes a level of metadata.version. A new Backend has none.
 func (b *Backend) SetMetadataVersion(level int32) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.replay(&metadatapb.Record{Kind: &metadatapb.Record_FeatureLevel{FeatureLevel: &metadatapb.FeatureLevel{Name: image.FeatureMetadataVersion, Level: level}}})
+	b.Replay(&metadatapb.Record{Kind: &metadatapb.Record_FeatureLevel{FeatureLevel: &metadatapb.FeatureLevel{Name: image.FeatureMetadataVersion, Level: level}}})
 }
 
 // decide makes a change with a decision of the real controller.

@@ -96,6 +96,7 @@ func (a *app) root() *cobra.Command {
 		a.group("feature", "Show and change the finalized levels of features", a.featureDescribeCommand(), a.featureUpgradeCommand(), a.featureDowngradeCommand()),
 		a.group("quorum", "Show and change the quorum of controllers", a.quorumStatusCommand(), a.quorumAddCommand(), a.quorumRemoveCommand(), a.quorumTransferCommand(), a.quorumRecoverCommand()),
 		a.group("metadata", "Show the metadata of the cluster, its log and its history", a.metadataDumpCommand(), a.metadataLogCommand(), a.metadataHistoryCommand()),
+		a.group("cert", "Create, show and revoke certificates", a.certCreateCommand(), a.certInspectCommand(), a.certRevokeCommand()),
 		a.faultCommand(), a.chaosCommand(),
 		a.group("check", "Check whether an operation is safe", a.checkStopCommand()),
 	)

@@ -79,7 +79,7 @@ func (n Names) NodeOf(c *x509.Certificate) (node security.Node, err error) {
 		template Template
 		has      *bool
 	}{{controller, &node.Controller}, {broker, &node.Broker}}
-	for _, name := range alternativeNames(c) {
+	for _, name := range AlternativeNames(c) {
 		matched := false
 		for _, role := range roles {
 			id, ok := role.template.match(name)
@@ -87,7 +87,7 @@ func (n Names) NodeOf(c *x509.Certificate) (node security.Node, err error) {
 				continue
 			}
 			if *role.has || isNode(node) && node.ID != id {
-				return security.Node{}, fmt.Errorf("the certificate names %s and also %.200q; it must name one node", describe(node), name)
+				return security.Node{}, fmt.Errorf("the certificate names %s and also %.200q; it must name one node", Describe(node), name)
 			}
 			node.ID, *role.has, matched = id, true, true
 		}
@@ -98,8 +98,8 @@ func (n Names) NodeOf(c *x509.Certificate) (node security.Node, err error) {
 	return node, nil
 }
 
-// alternativeNames returns the subject alternative names of a certificate, in the form TYPE:NAME.
-func alternativeNames(c *x509.Certificate) (names []string) {
+// AlternativeNames returns the subject alternative names of a certificate, in the form TYPE:NAME.
+func AlternativeNames(c *x509.Certificate) (names []string) {
 	for _, u := range c.URIs {
 		names = append(names, "URI:"+u.String())
 	}
@@ -114,8 +114,8 @@ func alternativeNames(c *x509.Certificate) (names []string) {
 
 func isNode(n security.Node) bool { return n.Controller || n.Broker }
 
-// describe returns a node as text for an error.
-func describe(n security.Node) string {
+// Describe returns a node as text, for example "broker 1".
+func Describe(n security.Node) string {
 	role := "broker"
 	switch {
 	case !isNode(n):
@@ -162,7 +162,7 @@ func (t Target) check(got security.Node) error {
 	case isNode(got) && (got.Controller || !want.Controller) && (got.Broker || !want.Broker) && (want.ID == anyID || want.ID == got.ID):
 		return nil
 	case !isNode(want):
-		return fmt.Errorf("the certificate names %s", describe(got))
+		return fmt.Errorf("the certificate names %s", Describe(got))
 	}
-	return fmt.Errorf("the certificate names %s, not %s", describe(got), describe(want))
+	return fmt.Errorf("the certificate names %s, not %s", Describe(got), Describe(want))
 }

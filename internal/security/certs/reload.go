@@ -107,8 +107,8 @@ func (s *Store) checkSameNames(old, next *x509.Certificate) error {
 	if before != after && !s.cfg.AllowSubjectChange {
 		return fmt.Errorf("%s has the subject %q instead of %q: restart the node, or use ssl.allow.dn.changes", s.cfg.Files.Chain, after, before)
 	}
-	names := alternativeNames(next)
-	for _, name := range alternativeNames(old) {
+	names := AlternativeNames(next)
+	for _, name := range AlternativeNames(old) {
 		if !slices.Contains(names, name) && !s.cfg.AllowNameChange {
 			return fmt.Errorf("%s no longer has the name %s: restart the node, or use ssl.allow.san.changes", s.cfg.Files.Chain, name)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/internal/settings"
+	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
 // Config configures a Broker. Start from [DefaultConfig] and set the identity and the addresses.
@@ -48,6 +49,8 @@ type Config struct {
 	// Listeners are the addresses that other nodes and clients use (advertised.listeners). They must include GRPC and
 	// every client listener.
 	Listeners []image.Listener
+	// Protection describes how the listeners of the process are protected. It is only returned by NodeStatus.
+	Protection []*controllerpb.ListenerStatus
 	// Controllers are the addresses of the controllers' GRPC listeners (controller.quorum.bootstrap.servers). The
 	// broker also uses the addresses of controllers in the metadata.
 	Controllers []string

@@ -61,8 +61,8 @@ func (rs reads) Status() *controllerpb.NodeStatusResponse {
 	response := &controllerpb.NodeStatusResponse{
 		ClusterId: b.cfg.ClusterID, NodeId: int32(b.cfg.ID), DirectoryId: b.cfg.DirectoryID.Bytes(),
 		Roles: []string{"broker"}, State: b.lifecycle.View().State.String(),
-		ActiveController: b.follower.ActiveController(),
-		MetadataOffset:   int64(im.Offset()), Chain: uint64(im.Chain()), LastContactMs: -1,
+		ActiveController: b.follower.ActiveController(), Listeners: b.cfg.Protection,
+		MetadataOffset: int64(im.Offset()), Chain: uint64(im.Chain()), LastContactMs: -1,
 		Lineage: int32(im.Lineage().Number), LineageUnconfirmed: im.Lineage().IsUnconfirmed(),
 	}
 	if size, free, err := b.env.FS.Space(b.cfg.LogDir); err == nil {

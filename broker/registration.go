@@ -110,6 +110,9 @@ func (b *Broker) registrationBy(im *image.Image, isWhole func(image.PartitionID)
 	return r
 }
 
+// Metadata returns the newest image that the broker has received.
+func (b *Broker) Metadata() *image.Image { return b.newest.Image() }
+
 // present returns the newest image that the broker has applied. Before the broker has applied any image, it returns the
 // newest received one.
 func (b *Broker) present() *image.Image {

@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/internal/settings"
+	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/quorum/controller"
 	"github.com/quorate/quorate/quorum/raftnode"
@@ -41,6 +42,8 @@ type Config struct {
 	GRPCAddress string
 	RaftAddress string
 	Listeners   []*metadatapb.Listener
+	// Protection describes how the listeners of the process are protected. It is only returned by NodeStatus.
+	Protection []*controllerpb.ListenerStatus
 	// GRPCConnectionsMax limits the open connections of the GRPC listener. Default [client.ConnectionsMax].
 	GRPCConnectionsMax int
 	// RaftAdvertised is the address in the Raft configuration, to which the other controllers connect. Empty means

@@ -59,6 +59,9 @@ func (n *Node) Wait(ctx context.Context, r *controllerpb.WaitMetadataRequest) (i
 	return im.Offset(), nil
 }
 
+// Metadata returns the newest image that this node has applied.
+func (n *Node) Metadata() *image.Image { return n.fsm.Image() }
+
 // Status returns the state of this node, and the state of the quorum as far as this node knows it. It works without a
 // leader.
 func (n *Node) Status() *controllerpb.NodeStatusResponse {
@@ -66,7 +69,7 @@ func (n *Node) Status() *controllerpb.NodeStatusResponse {
 	response := &controllerpb.NodeStatusResponse{
 		ClusterId: n.cfg.ClusterID, NodeId: int32(n.cfg.NodeID), DirectoryId: n.cfg.DirectoryID.Bytes(),
 		Roles: []string{"controller"}, State: "starting", AppliedIndex: n.fsm.AppliedIndex(),
-		MetadataOffset: int64(im.Offset()), Chain: uint64(im.Chain()), LastContactMs: -1,
+		MetadataOffset: int64(im.Offset()), Chain: uint64(im.Chain()), LastContactMs: -1, Listeners: n.cfg.Protection,
 		Lineage: int32(im.Lineage().Number), LineageUnconfirmed: im.Lineage().IsUnconfirmed(), NewestLineage: n.newestLineage(),
 	}
 	if size, free, err := n.cfg.Env.FS.Space(n.cfg.DataDir); err == nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cmd/quorate/dev"
 	"github.com/quorate/quorate/internal/env"
 )
 
@@ -29,8 +30,10 @@ type app struct {
 	// Global flags.
 	controllers []string
 	clusterDir  string
-	output      string
-	timeout     time.Duration
+	// credentialFlags contains only the flags. The method credentials adds their defaults.
+	credentialFlags dev.Credentials
+	output          string
+	timeout         time.Duration
 	// watch is set by --watch: a read command then runs repeatedly until the user interrupts it.
 	watch bool
 
@@ -81,6 +84,7 @@ func (a *app) root() *cobra.Command {
 	f.StringVar(&a.clusterDir, "cluster", "", "directory of a running quorate dev, instead of --controllers")
 	f.StringVarP(&a.output, "output", "o", "text", "output format: text, wide (more columns) or json")
 	f.DurationVar(&a.timeout, "timeout", timeoutDefault, "time limit for the command, including its waits")
+	a.registerCredentials(f)
 	root.AddCommand(
 		a.statusCommand(), a.devCommand(), a.formatCommand(), a.randomUUIDCommand(), a.serverCommand(),
 		a.group("topic", "Create, show, extend and delete topics", a.topicCreateCommand(), a.topicListCommand(), a.topicDescribeCommand(), a.topicDeleteCommand(),

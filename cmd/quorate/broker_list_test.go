@@ -1,8 +1,16 @@
 package main
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quorate/quorate/cmd/quorate/inspect"
+	"github.com/quorate/quorate/internal/security/certs"
+	"github.com/quorate/quorate/internal/security/certs/certstest"
+	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
@@ -12,15 +20,34 @@ func TestBrokerList(t *testing.T) {
 	w.golden(t, "broker_list.txt", nil)
 }
 
-// The commands use the KAFKA listener of a broker, or another client listener if it has none.
+// The commands use the most secure client listener for which they have credentials, and prefer KAFKA to an equal one.
 func TestKafkaAddress(t *testing.T) {
-	grpc, external, kafka := &metadatapb.Listener{Name: "GRPC", Host: "g", Port: 1}, &metadatapb.Listener{Name: "EXTERNAL", Host: "e", Port: 2}, &metadatapb.Listener{Name: "KAFKA", Host: "k", Port: 3}
+	store := certstest.New(t, "cluster").Store(t, certs.Request{})
 	for _, c := range []struct {
-		listeners []*metadatapb.Listener
-		want      string
-	}{{[]*metadatapb.Listener{grpc, external, kafka}, "k:3"}, {[]*metadatapb.Listener{grpc, external}, "e:2"}, {[]*metadatapb.Listener{grpc}, ""}} {
-		if got := kafkaAddress(&metadatapb.RegisterBroker{Listeners: c.listeners}); got != c.want {
-			t.Errorf("%v: %q, want %q", c.listeners, got, c.want)
+		brokers string // their listeners as NAME or NAME:PROTOCOL
+		tls     *certs.Store
+		want    string
+	}{
+		{"GRPC,EXTERNAL,KAFKA", nil, "[KAFKA:1]"}, {"GRPC,EXTERNAL", nil, "[EXTERNAL:1]"}, {"GRPC", nil, ""},
+		{"KAFKA,NEW:SSL", store, "[NEW:1]"}, {"KAFKA,NEW:SSL", nil, "[KAFKA:1]"}, {"KAFKA,NEW:SSL KAFKA", store, "[KAFKA:1 KAFKA:1]"},
+		{"KAFKA:SASL_SSL", store, ""},
+	} {
+		var brokers []*controllerpb.BrokerDescription
+		for listeners := range strings.FieldsSeq(c.brokers) {
+			r := &metadatapb.RegisterBroker{}
+			for l := range strings.SplitSeq(listeners, ",") {
+				name, protocol, _ := strings.Cut(l, ":")
+				r.Listeners = append(r.Listeners, &metadatapb.Listener{Name: name, Host: name, Port: 1, SecurityProtocol: protocol})
+			}
+			brokers = append(brokers, &controllerpb.BrokerDescription{Registration: r})
+		}
+		got := ""
+		if client, err := (inspect.Kafka{TLS: c.tls}).Connect(t.Context(), brokers); err == nil {
+			got = fmt.Sprint(client.OptValue(kgo.SeedBrokers))
+			client.Close()
+		}
+		if got != c.want {
+			t.Errorf("%s: %q, want %q", c.brokers, got, c.want)
 		}
 	}
 }

@@ -98,12 +98,8 @@ func identityOf(c *x509.Certificate, clusterID string) (identity string, usages 
 func serialOf(c *x509.Certificate) string { return fmt.Sprintf("%X", c.SerialNumber) }
 
 func certJSON(path, identity string, c *x509.Certificate) object {
-	names := list{}
-	for _, name := range certs.AlternativeNames(c) {
-		names = append(names, name)
-	}
 	return object{
-		{"file", path}, {"identity", identity}, {"names", names}, {"issuer", c.Issuer.String()}, {"serial", serialOf(c)},
+		{"file", path}, {"identity", identity}, {"names", certs.AlternativeNames(c)}, {"issuer", c.Issuer.String()}, {"serial", serialOf(c)},
 		{"notBeforeMs", c.NotBefore.UnixMilli()}, {"notAfterMs", c.NotAfter.UnixMilli()},
 	}
 }

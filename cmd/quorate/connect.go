@@ -31,7 +31,11 @@ func (a *app) connect() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := client.New(client.Config{Network: a.env.Network, Controllers: addresses})
+	store, err := a.tls()
+	if err != nil {
+		return nil, err
+	}
+	c, err := client.New(client.Config{Network: a.env.Network, Controllers: addresses, TLS: store})
 	if err != nil {
 		return nil, usage(fmt.Errorf("--controllers or QUORATE_CONTROLLERS: %s", strings.TrimPrefix(err.Error(), "client: Controllers: ")))
 	}

@@ -20,8 +20,11 @@ func (a *app) devCommand() *cobra.Command {
 			"With a COMMAND, quorate dev runs it when the cluster is ready, stops the cluster when the command has ended, and exits\n" +
 			"with its exit code. The command finds the cluster in KAFKA_BOOTSTRAP_SERVERS and QUORATE_CONTROLLERS.\n\n" +
 			"With --listen, clients on other machines and in other containers can connect too. They need one port for each broker:\n" +
-			"the first broker uses the given port, the second one the next port, and so on. The nodes still use 127.0.0.1.",
-		Example: "  quorate dev\n  quorate dev --dir ./cluster --port-base 0 --set replica.lag.time.max.ms=3000\n  quorate dev --nodes 1 --port-base 0 -- pytest\n" +
+			"the first broker uses the given port, the second one the next port, and so on. The nodes still use 127.0.0.1.\n\n" +
+			"With --secure, all listeners use TLS with the cluster's own CA, Kafka clients log in with SCRAM-SHA-512, and ACLs are\n" +
+			"enforced. The user admin may do everything, and alice nothing. The cluster's directory contains their files for Java\n" +
+			"(client.properties), librdkafka (librdkafka.properties) and the shell (client.env). A COMMAND gets the variables of admin.",
+		Example: "  quorate dev\n  quorate dev --secure --dir ./secure\n  quorate dev --dir ./cluster --port-base 0 --set replica.lag.time.max.ms=3000\n  quorate dev --nodes 1 --port-base 0 -- pytest\n" +
 			"  quorate dev --nodes 1 --listen 0.0.0.0 --advertise build.example:9092",
 		Args: optionalCommand,
 	}
@@ -34,6 +37,7 @@ func (a *app) devCommand() *cobra.Command {
 	f.StringVar(&o.Listen, "listen", "", "address HOST[:PORT] for clients outside this machine; 0.0.0.0 means all interfaces")
 	f.StringVar(&o.Advertise, "advertise", "", "address HOST:PORT at which these clients reach the first broker (default: the address in --listen)")
 	f.StringArrayVar(&o.Set, "set", nil, "key=value for every node; may be repeated")
+	f.BoolVar(&o.Secure, "secure", false, "use TLS, passwords and ACLs, and write configuration files for clients")
 	f.BoolVar(&o.Restart, "restart", false, "restart nodes that end unexpectedly")
 	f.BoolVar(&o.Faults, "faults", false, "accept the commands of quorate fault, which kill, pause and disconnect nodes")
 	f.Lookup("brokers").DefValue = "0" // the help text explains -1; a zero is not printed

@@ -42,6 +42,8 @@ func appendJSON(b []byte, v any) []byte {
 		return strconv.AppendUint(b, v, 10)
 	case []int32:
 		return appendList(b, v)
+	case []string:
+		return appendList(b, v)
 	case list:
 		return appendList(b, v)
 	case object:

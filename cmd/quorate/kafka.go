@@ -12,9 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/cmd/quorate/inspect"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
-	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
 // kafkaReport is the part of the timeout that remains when a Kafka request stops retrying. The command then returns
@@ -29,26 +28,36 @@ func (a *app) kafkaAdmin(ctx context.Context, f func(context.Context, *kadm.Clie
 // kafka runs f with a Kafka client for the brokers. Groups and transactions are stored in partitions, not in the
 // metadata, so only the brokers that lead these partitions can answer.
 func (a *app) kafka(ctx context.Context, f func(context.Context, *kgo.Client) error) error {
-	seeds, err := a.kafkaAddresses(ctx)
+	login, err := a.login()
 	if err != nil {
 		return err
 	}
-	client, err := kgo.NewClient(
-		kgo.ClientID("quorate"), kgo.SeedBrokers(seeds...), kgo.DisableClientMetrics(),
-		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
-			return a.env.Network.Dial(ctx, address)
-		}),
-		kgo.RetryTimeout(max(a.timeout-kafkaReport, a.timeout/2)),
-	)
+	store, err := a.tls()
 	if err != nil {
 		return err
+	}
+	brokers, err := a.registeredBrokers(ctx)
+	if err != nil {
+		return err
+	}
+	client, err := inspect.Kafka{Network: a.env.Network, TLS: store, Login: login}.Connect(ctx, brokers,
+		kgo.ClientID("quorate"), kgo.RetryTimeout(max(a.timeout-kafkaReport, a.timeout/2)))
+	switch {
+	case errors.Is(err, inspect.ErrNoBroker):
+		return refusedBy(kerr.BrokerNotAvailable, "none of %d registered brokers is unfenced; quorate broker list shows their states", len(brokers))
+	case errors.Is(err, inspect.ErrNoCredentials):
+		return refusedBy(kerr.SaslAuthenticationFailed, "this command is a Kafka client, and %v; use --kafka-user, --kafka-password-file and --tls-ca", err)
+	case errors.Is(err, kerr.SaslAuthenticationFailed):
+		return refusedBy(kerr.SaslAuthenticationFailed, "the brokers refuse the user or the password; check --kafka-user and --kafka-password-file")
+	case err != nil:
+		return explainKafka(err)
 	}
 	defer client.Close()
 	return f(ctx, client)
 }
 
-// kafkaAddresses returns the addresses of the unfenced brokers for Kafka clients. It works without an active controller.
-func (a *app) kafkaAddresses(ctx context.Context) ([]string, error) {
+// registeredBrokers returns all brokers. It works without an active controller.
+func (a *app) registeredBrokers(ctx context.Context) ([]*controllerpb.BrokerDescription, error) {
 	c, err := a.connect()
 	if err != nil {
 		return nil, err
@@ -64,28 +73,7 @@ func (a *app) kafkaAddresses(ctx context.Context) ([]string, error) {
 	if len(answering) == 0 {
 		return nil, noStatus(answers)
 	}
-	brokers, err := a.anyBrokers(ctx, c, answering)
-	if err != nil {
-		return nil, err
-	}
-	var seeds []string
-	for _, b := range brokers {
-		if address := kafkaAddress(b.GetRegistration()); address != "" {
-			seeds = append(seeds, address)
-		}
-	}
-	if len(seeds) == 0 {
-		return nil, refusedBy(kerr.BrokerNotAvailable, "none of %d registered brokers is unfenced; quorate broker list shows their states", len(brokers))
-	}
-	return seeds, nil
-}
-
-// kafkaAddress returns the address of a broker for Kafka clients, or "" if the broker is fenced.
-func kafkaAddress(r *metadatapb.RegisterBroker) string {
-	if r.GetFenced() {
-		return ""
-	}
-	return image.ClientAddress(r.GetListeners())
+	return a.anyBrokers(ctx, c, answering)
 }
 
 // refusedBy returns the failure for an error code of the Kafka protocol. A retriable code means that the brokers cannot

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/quorate/quorate/cmd/quorate/inspect"
 	"github.com/quorate/quorate/internal/client"
@@ -34,6 +37,9 @@ func (a *app) quorumStatusCommand() *cobra.Command {
 func noStatus(answers []client.Answer) *failure {
 	reasons := make([]string, 0, len(answers))
 	for _, a := range answers {
+		if status.Code(a.Err) == codes.PermissionDenied {
+			return explain(a.Err)
+		}
 		reason := "does not answer"
 		var e *client.NoStatusError
 		if errors.As(a.Err, &e) {
@@ -42,7 +48,7 @@ func noStatus(answers []client.Answer) *failure {
 		reasons = append(reasons, a.Address+" "+reason)
 	}
 	return unavailable(controllerpb.ErrorCode_ERROR_CODE_NOT_CONTROLLER,
-		"no controller answers: %s; check --controllers, which takes GRPC addresses of controllers", strings.Join(reasons, "; "))
+		"no controller answers: %s; check --controllers, which takes GRPC addresses of controllers, and for a secure cluster --tls-ca and --tls-cert", strings.Join(reasons, "; "))
 }
 
 func (a *app) quorumStatus(ctx context.Context) error {
@@ -63,6 +69,7 @@ func (a *app) quorumStatus(ctx context.Context) error {
 		if n.Reason != "" {
 			a.warn("controller %d: %s", n.ID, n.Reason)
 		}
+		a.warnOfListeners(n)
 	}
 	if view.Outsider >= 0 {
 		a.warn("only controller %d answers, which is not part of the quorum: the output is its last state, at metadata offset %d; use --controllers to ask a member", view.Outsider, view.Offset)
@@ -76,6 +83,16 @@ func (a *app) quorumStatus(ctx context.Context) error {
 	}
 	a.printQuorum(&view)
 	return nil
+}
+
+// warnOfListeners prints a warning if a controller accepts peers without authentication.
+func (a *app) warnOfListeners(n inspect.Controller) {
+	if names := inspect.InsecureListeners(n.Listeners); len(names) > 0 {
+		a.warn("controller %d has insecure listeners: other machines can use %s without authentication", n.ID, strings.Join(names, ","))
+	}
+	if slices.ContainsFunc(n.Listeners, func(l *controllerpb.ListenerStatus) bool { return l.GetSecurityProtocol() == "PERMISSIVE" }) {
+		a.warn("controller %d has node.security.protocol=PERMISSIVE and still trusts peers without TLS; the next step is SSL", n.ID)
+	}
 }
 
 func (a *app) printQuorum(v *inspect.Quorum) {
@@ -108,6 +125,7 @@ func quorumJSON(v *inspect.Quorum) object {
 		nodes = append(nodes, object{
 			{"id", n.ID}, {"voter", n.Voter}, {"state", n.State}, {"appliedIndex", n.Index}, {"metadataOffset", n.Offset}, {"chain", chain(n.Chain)},
 			{"lastContactMs", n.ContactMs}, {"directoryId", uuid(n.DirectoryID)}, {"lineage", n.Lineage}, {"stateReason", n.Reason}, {"member", n.Member},
+			{"insecureListeners", inspect.InsecureListeners(n.Listeners)},
 		})
 	}
 	removed := list{}

@@ -60,13 +60,17 @@ func (a *app) printStatus(s *inspect.Status) {
 		disk = fmt.Sprintf("%s free of %s on node %d, the fullest", inspect.Size(d.Free), inspect.Size(d.Size), d.Node)
 	}
 	p := s.Partitions
-	a.printDetails([][2]string{
+	details := [][2]string{
 		{"Cluster", s.Quorum.ClusterID},
 		{"Controllers", fmt.Sprintf("%d of %d answer, %s, largest lag %d records", answering, voters, active, lag)},
 		{"Brokers", fmt.Sprintf("%d of %d in service", len(s.Brokers)-len(s.Fenced()), len(s.Brokers))},
 		{"Partitions", fmt.Sprintf("%d, %d without leader, %d under-replicated, %d moving", p.Total, p.Leaderless, p.UnderReplicated, p.Moving)},
 		{"Disk", disk},
-	})
+	}
+	if text := s.InsecureText(); text != "" {
+		details = append(details, [2]string{"Insecure", a.alert(text + ": other machines need no authentication")})
+	}
+	a.printDetails(details)
 	a.printf("")
 	if len(s.Attention) == 0 {
 		a.printf("healthy")
@@ -81,7 +85,10 @@ func (a *app) printStatus(s *inspect.Status) {
 
 func statusJSON(s *inspect.Status) object {
 	voters, answering, lag := s.Voters()
-	disks, needs := list{}, list{}
+	disks, needs, insecure := list{}, list{}, list{}
+	for _, e := range s.Insecure {
+		insecure = append(insecure, object{{"node", e.Node}, {"listeners", e.Listeners}})
+	}
 	for _, d := range s.Disks {
 		disks = append(disks, object{{"node", d.Node}, {"sizeBytes", d.Size}, {"freeBytes", d.Free}})
 	}
@@ -94,6 +101,6 @@ func statusJSON(s *inspect.Status) object {
 		{"controllers", object{{"active", s.Quorum.Active}, {"voters", voters}, {"answering", answering}, {"lagRecords", lag}}},
 		{"brokers", object{{"registered", len(s.Brokers)}, {"fenced", s.Fenced()}}},
 		{"partitions", object{{"total", p.Total}, {"leaderless", p.Leaderless}, {"underReplicated", p.UnderReplicated}, {"moving", p.Moving}}},
-		{"disks", disks}, {"attention", needs},
+		{"disks", disks}, {"attention", needs}, {"insecure", insecure},
 	}
 }

@@ -48,6 +48,13 @@ func TestStatus(t *testing.T) {
 			w.handle(func(h *clienttest.Handlers) { h.DescribeTopics = describing(topic) })
 		case "the disk of controller 1001 fills":
 			disk(w.active, 1001, 1<<30)
+		case "controller 1001 and two brokers have insecure listeners":
+			for c, name := range map[*clienttest.Controller]string{w.active: "RAFT", w.brokers[0]: "KAFKA", w.brokers[1]: "KAFKA"} {
+				s, _ := c.NodeStatus(t.Context(), nil)
+				s = proto.CloneOf(s)
+				s.Listeners = []*controllerpb.ListenerStatus{{Name: name, Insecure: true}, {Name: "GRPC", SecurityProtocol: "PERMISSIVE"}}
+				c.Set(s)
+			}
 		default:
 			t.Fatal(what)
 		}

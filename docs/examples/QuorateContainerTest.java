@@ -36,7 +36,7 @@ class QuorateContainerTest {
 
         @Override
         protected void configure() {
-            withCommand("dev", "--nodes", "1", "--dir", "/data", "--listen", "0.0.0.0:9092", "--advertise", bootstrapServers());
+            withCommand("dev", "--nodes", "1", "--dir", "/data", "--listen", "0.0.0.0:9092", "--advertise", bootstrapServers(), "--set", "insecure.listeners=EXTERNAL");
         }
 
         String bootstrapServers() {

@@ -51,7 +51,7 @@ func (r *Rights) PerItem() bool { return r.Topic|r.Group|r.TransactionalID|r.Bro
 func cluster(operations ...acl.Operation) []acl.Operation { return operations }
 
 // table is the table of rights. Its keys are the names of Kafka APIs, gRPC methods and HTTP paths.
-var table = joinRights(kafkaRights, grpcRights)
+var table = joinRights(kafkaRights, grpcRights, httpRights)
 
 func joinRights(parts ...map[string]Rights) map[string]Rights {
 	all := map[string]Rights{}

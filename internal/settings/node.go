@@ -188,6 +188,12 @@ var Node = inScope(File, []Setting{
 	{Name: "metadata.history.retention.bytes", Synonyms: []string{"metadata.max.retention.bytes"},
 		Type: Long, Unit: "bytes", Max: 1 << 40, Default: "1073741824",
 		Doc: "Size of the history of metadata changes above which its oldest part is removed."},
+	{Name: "insecure.listeners", Type: List,
+		Doc: "Names of the listeners that other machines may use without authentication. The node does not start with any other such listener. Only localhost and loopback addresses need no entry."},
+	{Name: "http.security.protocol", Values: []string{"PLAINTEXT", "SSL"}, Default: "PLAINTEXT",
+		Doc: "Whether the HTTP listener uses TLS."},
+	{Name: "http.authentication", Type: Boolean, Default: "false",
+		Doc: "Whether HTTP requests other than /livez and /readyz need the password or the certificate of a user. Otherwise they have the rights of User:ANONYMOUS."},
 	{Name: "http.pprof.enable", Type: Boolean, Default: "false",
 		Doc: "Whether the HTTP listener serves Go's profiles under /debug/pprof."},
 

@@ -38,6 +38,8 @@ type Options struct {
 	Env []string
 	// Faults enables the commands of `quorate fault`.
 	Faults bool
+	// Secure starts the cluster with TLS, SCRAM and ACLs. Commands then run as its super user.
+	Secure bool
 	// Binary is the path of the program to run. If it is empty, the result of Build is used.
 	Binary string
 }
@@ -62,6 +64,7 @@ type Cluster struct {
 	Kafka       []string `json:"kafka"`
 	Controllers []string `json:"controllers"`
 	Nodes       []Node   `json:"nodes"`
+	Secure      bool     `json:"secure"`
 
 	dev    *exec.Cmd
 	exited chan struct{}
@@ -145,6 +148,9 @@ func Start(t testing.TB, o Options) *Cluster {
 	}
 	if o.Faults {
 		args = append(args, "--faults")
+	}
+	if o.Secure {
+		args = append(args, "--secure")
 	}
 	c := &Cluster{Dir: dir, Binary: o.Binary, exited: make(chan struct{}), output: &lockedBuffer{}}
 	c.dev = exec.Command(o.Binary, args...)

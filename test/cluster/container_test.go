@@ -84,6 +84,12 @@ func TestContainerImage(t *testing.T) {
 		return err
 	})
 
+	var status []byte
+	container.do(func() { status, _ = command(append(image.entrypoint, "status")).CombinedOutput() })
+	if !strings.Contains(string(status), "EXTERNAL on node 1") {
+		t.Errorf("the status does not show the insecure listener:\n%s", status)
+	}
+
 	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.Dialer(func(ctx context.Context, _, address string) (nc net.Conn, err error) {
 			client.do(func() { nc, err = new(net.Dialer).DialContext(ctx, "tcp", address) })

@@ -3,9 +3,38 @@ package layering
 import (
 	"go/ast"
 	"go/token"
+	"maps"
 	"strconv"
 	"testing"
 )
+
+// mayReveal contains the files that may read the bytes of a secret, each with the reason.
+var mayReveal = map[string]string{
+	"internal/security/secret/secret.go": "compares secrets",
+	"internal/client/scram.go":           "derives a salted password",
+	"fsm/image/credentials.go":           "writes credentials to snapshots",
+	"broker/sasl/credential.go":          "checks proofs",
+	"broker/sasl/plain.go":               "checks passwords",
+	"broker/sasl/scram.go":               "sends the salt and signs the response",
+	"cmd/quorate/user_create.go":         "prints a generated password once",
+	"cmd/quorate/inspect/kafka.go":       "logs in to brokers",
+	"cmd/quorate/dev/client_files.go":    "writes the files for clients",
+}
+
+func TestCallersOfReveal(t *testing.T) {
+	unused := maps.Clone(mayReveal)
+	eachCall(t, func(f *sourceFile, name string, call *ast.CallExpr) {
+		if name != "Reveal" {
+			return
+		}
+		if delete(unused, f.path); mayReveal[f.path] == "" {
+			t.Errorf("%s: reveals a secret; if the bytes cannot reach a log or an error, add the file to mayReveal", f.position(call.Pos()))
+		}
+	})
+	for path := range unused {
+		t.Errorf("%s reveals no secret; remove it from mayReveal", path)
+	}
+}
 
 // The program creates files and directories only for its own user. They contain records, credentials and keys.
 func TestFilesArePrivate(t *testing.T) {

@@ -63,6 +63,7 @@ func (c *Cluster) configure(m *member, o options) (err error) {
 		fmt.Sprintf("node.id=%d", m.id),
 		"log.dirs=/data", // on the disk in memory
 		"listeners=" + listeners,
+		"insecure.listeners=KAFKA,GRPC,RAFT", // these hosts exist only in the network in memory
 		"controller.quorum.bootstrap.servers=" + strings.Join(c.controllers(), ","),
 		fmt.Sprintf("default.replication.factor=%d", max(1, min(3, o.brokers))),
 		fmt.Sprintf("min.insync.replicas=%d", max(1, min(2, o.brokers-1))),

@@ -93,6 +93,7 @@ func (c *cluster) status(context.Context) (*controllerpb.NodeStatusResponse, err
 		ActiveController: &controllerpb.ActiveController{NodeId: 1001, Address: c.server.Address, ControllerEpoch: 4},
 		Members:          []*controllerpb.QuorumMember{{NodeId: 1001, DirectoryId: make([]byte, 16), Voter: true, GrpcAddress: c.server.Address}},
 		DiskSizeBytes:    100 << 30, DiskFreeBytes: 60 << 30,
+		Listeners: []*controllerpb.ListenerStatus{{Name: "GRPC"}, {Name: "HTTP", Insecure: true}},
 	}, nil
 }
 

@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security/certs"
@@ -15,6 +13,9 @@ import (
 
 // FaultsPath is the path for requests that inject faults.
 const FaultsPath = "/faults"
+
+// TokenHeader is the header with the token for faults. The header Authorization may contain the password of a user.
+const TokenHeader = "Quorate-Fault-Token"
 
 // Config configures a Console.
 type Config struct {
@@ -29,6 +30,8 @@ type Config struct {
 	TLS *certs.Store
 	// Faults answers the requests for FaultsPath. Nil means that the cluster accepts no faults.
 	Faults http.Handler
+	// HTTPS is set if the links to the consoles of other nodes must use TLS.
+	HTTPS bool
 	// Location is the time zone of the pages. Nil means the time zone of the process.
 	Location *time.Location
 }
@@ -53,10 +56,6 @@ type Console struct {
 
 	logMu sync.Mutex // held while the metadata log is read
 	log   *timeline
-
-	kafkaMu    sync.Mutex // protects the Kafka client, which the first page of a group opens
-	kafka      *kgo.Client
-	kafkaSeeds string
 }
 
 // New returns a Console. It opens no connection before the first request.
@@ -92,11 +91,4 @@ func New(cfg Config) (*Console, error) {
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) { c.mux.ServeHTTP(w, r) }
 
 // Close closes the connections to other nodes. Requests in progress fail.
-func (c *Console) Close() error {
-	c.kafkaMu.Lock()
-	defer c.kafkaMu.Unlock()
-	if c.kafka != nil {
-		c.kafka.Close()
-	}
-	return c.client.Close()
-}
+func (c *Console) Close() error { return c.client.Close() }

@@ -15,7 +15,8 @@
 //
 // The console only reads, unless [Config.Faults] is set. It sends requests to other nodes only while a browser shows a
 // page, and at most once per second, however many browsers there are. It serves no page to other web sites (see
-// [Guard]).
+// [Guard]). It reads the metadata as its node, so the HTTP listener must admit only users who may read all of it. The
+// pages of groups show only what the [Viewer] may describe.
 //
 // # Goroutines
 //

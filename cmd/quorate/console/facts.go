@@ -13,8 +13,8 @@ import (
 const (
 	// refreshMin is the minimum time between two reads.
 	refreshMin = time.Second
-	// disksMin is the minimum time between two reads of the brokers' disks.
-	disksMin = 10 * time.Second
+	// nodesMin is the minimum time between two reads of the brokers' disks and listeners.
+	nodesMin = 10 * time.Second
 	// readTimeout limits one read. A page with old facts is better than none.
 	readTimeout = 3 * time.Second
 	// topicsPause is the time between two reads of all topics, as a multiple of the time that a read takes. So a large
@@ -37,8 +37,8 @@ type facts struct {
 	nextTopics time.Time
 	lineage    int32
 	maps       *topicMaps
-	disks      []inspect.Disk
-	disksAt    time.Time
+	nodes      []*controllerpb.NodeStatusResponse
+	nodesAt    time.Time
 	// heartbeats contains the time of each broker's last heartbeat. If a broker is fenced, outages keeps this time. The
 	// metadata log does not contain it.
 	heartbeats map[int32]time.Time
@@ -83,11 +83,11 @@ func (c *Console) read(ctx context.Context, f facts) *facts {
 		f.status, f.problem = nil, "the controllers do not return the metadata: "+err.Error()
 		return &f
 	}
-	if f.disks == nil || f.at.Sub(f.disksAt) >= disksMin {
-		f.disks, f.disksAt = inspect.ReadDisks(ctx, c.client, answers, brokers), f.at
+	if f.nodes == nil || f.at.Sub(f.nodesAt) >= nodesMin {
+		f.nodes, f.nodesAt = inspect.ReadNodes(ctx, c.client, answers, brokers), f.at
 	}
 	f.observe(brokers)
-	f.status, f.problem = inspect.NewStatus(quorum, brokers, f.topics.Topics, moving, f.disks), ""
+	f.status, f.problem = inspect.NewStatus(quorum, brokers, f.topics.Topics, moving, f.nodes), ""
 	return &f
 }
 

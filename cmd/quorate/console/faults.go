@@ -42,7 +42,7 @@ func (r *response) Write(b []byte) (int, error) { return r.body.Write(b) }
 // readFaults returns the nodes and faults of the cluster, if the page was requested with the right token. Otherwise it
 // returns nil. Browsers send the token only with the requests of the script.
 func (c *Console) readFaults(r *http.Request) *faultState {
-	token := r.Header.Get("Authorization")
+	token := r.Header.Get(TokenHeader)
 	if c.cfg.Faults == nil || token == "" {
 		return nil
 	}
@@ -52,7 +52,7 @@ func (c *Console) readFaults(r *http.Request) *faultState {
 	if err != nil {
 		return nil
 	}
-	request.Header.Set("Authorization", token)
+	request.Header.Set(TokenHeader, token)
 	answer := &response{header: http.Header{}, code: http.StatusOK}
 	c.cfg.Faults.ServeHTTP(answer, request)
 	state := &faultState{}

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
+	"maps"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/quorate/quorate/cmd/quorate/inspect"
+	"github.com/quorate/quorate/internal/security/acl"
 )
 
 const (
@@ -59,38 +61,23 @@ type groupPartitionRow struct {
 	Lag                    string
 }
 
-// admin returns a client for the Kafka listeners of the brokers. Only brokers know the groups.
-func (c *Console) admin(f *facts) (*kadm.Client, error) {
-	if f.status == nil {
-		return nil, errUnavailable(f.problem)
+// admin returns a client for the Kafka listeners of the brokers, which store the groups. The caller must close it, so
+// that the console keeps no password.
+func (c *Console) admin(q *query) (*kadm.Client, error) {
+	if q.facts.status == nil {
+		return nil, errUnavailable(q.facts.problem)
 	}
-	var seeds []string
-	for _, b := range f.status.Brokers {
-		if a := inspect.Address(b.GetRegistration(), "KAFKA"); a != "" && !b.GetRegistration().GetFenced() {
-			seeds = append(seeds, a)
-		}
-	}
-	if len(seeds) == 0 {
+	k := inspect.Kafka{Network: c.cfg.Env.Network, TLS: c.cfg.TLS, Login: ViewerOf(q.Context()).Login}
+	client, err := k.Connect(q.Context(), q.facts.status.Brokers, kgo.ClientID("quorate-console"), kgo.RetryTimeout(readTimeout))
+	switch {
+	case errors.Is(err, inspect.ErrNoBroker):
 		return nil, errUnavailable("No broker is in service, and only brokers know the groups.")
+	case errors.Is(err, inspect.ErrNoCredentials):
+		return nil, errUnavailable("The brokers require a login. Open the console with a user name and a password (http.authentication).")
+	case err != nil:
+		return nil, fmt.Errorf("the brokers refuse the login: %w", err)
 	}
-	c.kafkaMu.Lock()
-	defer c.kafkaMu.Unlock()
-	if key := strings.Join(seeds, ","); c.kafka == nil || c.kafkaSeeds != key {
-		if c.kafka != nil {
-			c.kafka.Close()
-		}
-		client, err := kgo.NewClient(
-			kgo.ClientID("quorate-console"), kgo.SeedBrokers(seeds...), kgo.DisableClientMetrics(), kgo.RetryTimeout(readTimeout),
-			kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
-				return c.cfg.Env.Network.Dial(ctx, address)
-			}),
-		)
-		if err != nil {
-			return nil, err
-		}
-		c.kafka, c.kafkaSeeds = client, key
-	}
-	return kadm.NewClient(c.kafka), nil
+	return kadm.NewClient(client), nil
 }
 
 func (c *Console) groups(q *query) (string, any, error) {
@@ -98,14 +85,16 @@ func (c *Console) groups(q *query) (string, any, error) {
 		return "Groups", d, nil
 	}
 	begin := c.cfg.Env.Now()
-	client, err := c.admin(q.facts)
+	client, err := c.admin(q)
 	if err != nil {
 		return "", nil, err
 	}
+	defer client.Close()
 	listed, err := client.ListGroups(q.Context())
 	if err != nil && len(listed) == 0 {
 		return "", nil, fmt.Errorf("the brokers do not return the groups: %w", err)
 	}
+	maps.DeleteFunc(listed, func(name string, _ kadm.ListedGroup) bool { return !ViewerOf(q.Context()).MayDescribe(acl.Group, name) })
 	d := groupsData{Total: len(listed)}
 	for _, g := range listed.Sorted()[:min(len(listed), groupsMax)] {
 		row := groupRow{Name: g.Group, URL: groupURL(g.Group), Coordinator: g.Coordinator, State: groupBadge(g.State)}
@@ -130,11 +119,19 @@ func groupURL(name string) string {
 	return "/groups/" + url.PathEscape(name)
 }
 
+// readGroup reads the parts of a group that the viewer may describe. The checks of the brokers are not sufficient: they
+// see the address of this node, and without SASL also its principal.
 func readGroup(ctx context.Context, client *kadm.Client, name string) (*inspect.Group, error) {
-	g, err := inspect.DescribeGroup(ctx, client, name)
-	if err == nil {
-		err = g.ReadOffsets(ctx, client)
+	viewer := ViewerOf(ctx)
+	if !viewer.MayDescribe(acl.Group, name) {
+		return nil, kerr.GroupIDNotFound
 	}
+	g, err := inspect.DescribeGroup(ctx, client, name)
+	if err != nil {
+		return nil, err
+	}
+	err = g.ReadOffsets(ctx, client)
+	g.Partitions = slices.DeleteFunc(g.Partitions, func(p inspect.GroupPartition) bool { return !viewer.MayDescribe(acl.Topic, p.Topic) })
 	return g, err
 }
 
@@ -155,10 +152,11 @@ func rowOfGroup(g *inspect.Group) groupRow {
 }
 
 func (c *Console) group(q *query) (string, any, error) {
-	client, err := c.admin(q.facts)
+	client, err := c.admin(q)
 	if err != nil {
 		return "", nil, err
 	}
+	defer client.Close()
 	name := q.PathValue("group")
 	if name == "" {
 		name = q.URL.Query().Get("name")

@@ -20,6 +20,7 @@ type badge struct {
 
 type overviewData struct {
 	Problems    []problem
+	Insecure    string // the insecure listeners, or empty
 	Figures     []figure
 	Controllers []controllerRow
 	Brokers     []brokerRow
@@ -74,7 +75,7 @@ func (c *Console) overview(q *query) (string, any, error) {
 	if s == nil {
 		return "Overview", overviewData{Problems: []problem{{Text: q.facts.problem, Command: "quorate quorum status"}}}, nil
 	}
-	d := overviewData{Figures: figures(s), Faults: q.faults != nil}
+	d := overviewData{Figures: figures(s), Insecure: s.InsecureText(), Faults: q.faults != nil}
 	for _, p := range s.Attention {
 		d.Problems = append(d.Problems, problem{Text: p.Problem, Command: p.Command, Page: pageOf(p.Command)})
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/cmd/quorate/inspect"
+	"github.com/quorate/quorate/internal/security"
 )
 
 //go:embed assets
@@ -112,7 +113,15 @@ type view func(q *query) (title string, data any, err error)
 // pages contains the rendered pages. All browsers that show the same page share it.
 type pages struct {
 	mu  sync.Mutex
-	all map[string]*rendered
+	all map[pageKey]*rendered
+}
+
+// pageKey contains everything on which the content of a page depends, except the facts.
+type pageKey struct {
+	uri, token string
+	// caller and login are set for the pages of groups, which depend on the rights of the viewer.
+	caller security.Caller
+	login  string
 }
 
 type rendered struct {
@@ -124,11 +133,11 @@ type rendered struct {
 	etag   string
 }
 
-func (p *pages) get(key string) *rendered {
+func (p *pages) get(key pageKey) *rendered {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.all == nil || len(p.all) >= pagesMax {
-		p.all = map[string]*rendered{}
+		p.all = map[pageKey]*rendered{}
 	}
 	if p.all[key] == nil {
 		p.all[key] = &rendered{}
@@ -139,8 +148,11 @@ func (p *pages) get(key string) *rendered {
 // page returns a handler that serves a page. A browser that already has the same content receives status 304.
 func (c *Console) page(name string, v view) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		// A browser with the token for faults gets other pages.
-		page, f := c.pages.get(r.URL.RequestURI()+"\n"+r.Header.Get("Authorization")), c.current(r.Context())
+		key := pageKey{uri: r.URL.RequestURI(), token: r.Header.Get(TokenHeader)}
+		if viewer := ViewerOf(r.Context()); name == "groups" || name == "group" {
+			key.caller, key.login = viewer.Caller, viewer.Login.User
+		}
+		page, f := c.pages.get(key), c.current(r.Context())
 		page.mu.Lock()
 		if page.facts != f {
 			page.render(name, c.layout(name, f), v, &query{r, f, &page.memo, c.readFaults(r)})
@@ -149,8 +161,8 @@ func (c *Console) page(name string, v view) http.HandlerFunc {
 		page.mu.Unlock()
 		h := w.Header()
 		h.Set("ETag", etag)
-		h.Set("Cache-Control", "no-cache")
-		h.Set("Vary", "Authorization")
+		h.Set("Cache-Control", "private, no-cache")
+		h.Set("Vary", "Authorization, "+TokenHeader)
 		if r.Header.Get("If-None-Match") == etag {
 			w.WriteHeader(http.StatusNotModified)
 			return
@@ -191,10 +203,14 @@ func (c *Console) layout(name string, f *facts) layout {
 	if f.status == nil {
 		return l
 	}
+	scheme := "http://"
+	if c.cfg.HTTPS {
+		scheme = "https://"
+	}
 	for _, b := range f.status.Brokers {
 		r := b.GetRegistration()
 		if a := inspect.Address(r, "HTTP"); a != "" && int(r.GetBrokerId()) != c.cfg.NodeID {
-			l.Consoles = append(l.Consoles, link{strconv.Itoa(int(r.GetBrokerId())), "http://" + a + "/"})
+			l.Consoles = append(l.Consoles, link{strconv.Itoa(int(r.GetBrokerId())), scheme + a + "/"})
 		}
 	}
 	return l

@@ -26,6 +26,8 @@ type Cluster struct {
 	Kafka       []string `json:"kafka"`
 	Controllers []string `json:"controllers"`
 	Nodes       []Node   `json:"nodes"`
+	// Secure is set if the cluster was created with [Options.Secure].
+	Secure bool `json:"secure,omitempty"`
 }
 
 // Node is one node of a cluster.
@@ -168,6 +170,7 @@ func open(e *env.Env, o Options, dir string, reserved *reservedPorts) (*Cluster,
 	if c, err = plan(dir, nodes, ports); err != nil {
 		return nil, err
 	}
+	c.Secure = o.Secure
 	if err := c.setExternal(o); err != nil {
 		return nil, err
 	}
@@ -202,10 +205,16 @@ func (o Options) ports(e *env.Env, nodes []Node, reserved *reservedPorts) (func(
 	return func(int, int) (string, error) { return reserved.free(e) }, nil
 }
 
-// checkOptions returns an error if the options request another number of nodes, or other ports, than the existing
+// checkOptions returns an error if the options request another number of nodes, ports or security than the existing
 // cluster has. Port base 0 matches any ports.
 func (c *Cluster) checkOptions(o Options, dir string) error {
 	controllers, brokers := c.counts()
+	if c.Secure && !o.Secure {
+		return node.DirectoryErrorf("%s contains a secure cluster; add --secure, or use another --dir", dir)
+	}
+	if !c.Secure && o.Secure {
+		return node.DirectoryErrorf("%s contains a cluster without security; omit --secure, or use another --dir", dir)
+	}
 	if o.Nodes != 0 && o.Nodes != len(c.Nodes) {
 		return node.DirectoryErrorf("%s contains a cluster of %d nodes; omit --nodes, or use another --dir", dir, len(c.Nodes))
 	}

@@ -89,6 +89,9 @@ func descendants(root int) []int {
 // runCommand runs the user's command, and watches the nodes until it ends.
 func (s *supervisor) runCommand(ctx context.Context) error {
 	cmd := Command(ctx, s.options.Command, s.options.Environ, s.cluster.Kafka, s.cluster.Controllers)
+	if s.cluster.Secure {
+		cmd.Env = append(cmd.Env, s.variables(s.logins[Admin])...)
+	}
 	cmd.Stdout, cmd.Stderr = s.options.Stdout, s.options.Stderr
 	watched, ended := context.WithCancel(context.WithoutCancel(ctx))
 	var command sync.WaitGroup

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,6 +14,16 @@ import (
 
 // externalListener is the name of the listener that each broker has in addition to KAFKA if Options.Listen is set.
 const externalListener = "EXTERNAL"
+
+// acceptInsecure is the setting with which a broker opens the external listener without authentication.
+const acceptInsecure = "insecure.listeners=" + externalListener
+
+// warnOfExternal prints a warning if external clients need no authentication, unless the options accept this.
+func (o Options) warnOfExternal() {
+	if o.Listen != "" && !o.Secure && !slices.Contains(o.Set, acceptInsecure) {
+		fmt.Fprintf(o.Stderr, "warning: every client that reaches %s can read and change everything; add --secure, or accept this with --set %s\n", o.Listen, acceptInsecure)
+	}
+}
 
 // portRange is a host with the port of the first broker. Each further broker has the next port.
 type portRange struct {
@@ -106,15 +117,18 @@ func (c *Cluster) external() []string {
 }
 
 // externalSettings returns the settings that add the listener for external clients to a node.
-func (n Node) externalSettings() []string {
+func (n Node) externalSettings(secure bool) []string {
 	if n.listen == "" {
 		return nil
 	}
-	return []string{
+	out := []string{
 		"listeners=" + n.listeners() + "," + externalListener + "://" + n.listen,
 		"advertised.listeners=" + externalListener + "://" + n.Addresses.External,
-		"listener.security.protocol.map=" + externalListener + ":PLAINTEXT",
 	}
+	if secure {
+		return append(out, "listener.security.protocol.map="+node.KafkaListener+":"+secureProtocol+","+externalListener+":"+secureProtocol)
+	}
+	return append(out, "listener.security.protocol.map="+externalListener+":PLAINTEXT", acceptInsecure)
 }
 
 // listeners returns the node's own listeners on loopback, as in the key listeners.

@@ -52,6 +52,8 @@ type Options struct {
 	// Command is a command and its arguments. If it is not empty, Run runs the command when the cluster is ready, and
 	// stops the cluster when the command has ended.
 	Command []string
+	// Secure turns on TLS, authentication and ACLs. An existing cluster must have been created with the same value.
+	Secure bool
 	// Restart makes the supervisor restart nodes that end unexpectedly.
 	Restart bool
 	// Faults makes the supervisor accept requests for faults, see [Connect].

@@ -34,6 +34,11 @@ func properties(c *Cluster, n Node) string {
 	line("default.replication.factor", fmt.Sprint(max(1, min(3, brokers))))
 	line("group.initial.rebalance.delay.ms", "0")
 	line("controlled.shutdown.max.wait.ms", "10000")
+	if c.Secure {
+		for _, p := range securityProperties(n) {
+			line(p[0], p[1])
+		}
+	}
 	return b.String()
 }
 
@@ -50,7 +55,7 @@ func prepare(e *env.Env, o Options, c *Cluster, dir string) error {
 	for i := range c.Nodes {
 		n := &c.Nodes[i]
 		n.Argv = []string{binary, "server", "--config", n.Config}
-		for _, s := range slices.Concat(o.Set, n.externalSettings()) {
+		for _, s := range slices.Concat(o.Set, n.externalSettings(c.Secure)) {
 			n.Argv = append(n.Argv, "--set", s)
 		}
 		pending.Go(func() {

@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -50,21 +52,26 @@ func (s *supervisor) awaitReady(ctx context.Context) error {
 // notReady returns the first node that is not ready, with the reason. It returns "" if all nodes are ready.
 func (s *supervisor) notReady(ctx context.Context) string {
 	for _, n := range s.cluster.Nodes {
-		if why := readyz(ctx, n.Addresses.HTTP); why != "" {
+		if why := s.readyz(ctx, n.Addresses.HTTP); why != "" {
 			return fmt.Sprintf("%s %d: %s", n.role(), n.ID, why)
 		}
 	}
 	return ""
 }
 
-func readyz(ctx context.Context, address string) string {
+func (s *supervisor) readyz(ctx context.Context, address string) string {
 	ctx, cancel := context.WithTimeout(ctx, readyzTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/readyz", nil)
 	if err != nil {
 		return err.Error()
 	}
-	resp, err := http.DefaultClient.Do(req)
+	network := s.tls.Network(s.env.Network, certs.AnyHost) // it adds TLS in a secure cluster
+	transport := &http.Transport{
+		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) },
+		DisableKeepAlives: true,
+	}
+	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return "not serving yet"
 	}

@@ -13,10 +13,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/cmd/quorate/inspect"
 	"github.com/quorate/quorate/cmd/quorate/node"
 	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // Times for watching and restarting nodes.
@@ -35,6 +37,10 @@ type supervisor struct {
 	env     *env.Env
 	dir     string
 	client  *client.Client
+	// tls has the certificate of the user admin, and logins the password of each user. Both are nil without the option
+	// Secure.
+	tls    *certs.Store
+	logins map[string]inspect.Login
 	// faultAddress is the address for requests of quorate fault, and faultToken authorizes them. Both are empty without
 	// the option Faults.
 	faultAddress, faultToken string
@@ -70,6 +76,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.client.Close()) }()
+	o.warnOfExternal()
 	err = s.serve(ctx)
 	if ctx.Err() != nil {
 		fmt.Fprintln(o.Stderr, "stopping the brokers, then the controllers; press Ctrl-C again to exit without waiting")
@@ -118,10 +125,15 @@ func (s *supervisor) open() (err error) {
 			return err
 		}
 	}
+	if s.cluster.Secure {
+		if err := s.prepareSecurity(); err != nil {
+			return err
+		}
+	}
 	if err := prepare(s.env, s.options, s.cluster, s.dir); err != nil {
 		return err
 	}
-	s.client, err = client.New(client.Config{Network: s.env.Network, Controllers: s.cluster.Controllers, ClusterID: s.cluster.ClusterID})
+	s.client, err = client.New(client.Config{Network: s.env.Network, Controllers: s.cluster.Controllers, ClusterID: s.cluster.ClusterID, TLS: s.tls})
 	return err
 }
 
@@ -166,6 +178,11 @@ func (s *supervisor) serve(ctx context.Context) error {
 	}
 	if err := s.awaitReady(ctx); err != nil {
 		return err
+	}
+	if s.cluster.Secure {
+		if err := s.createUsers(ctx); err != nil {
+			return err
+		}
 	}
 	if faults != nil {
 		stop, err := s.serveFaults(faults)
@@ -290,7 +307,7 @@ func (s *supervisor) restartNode(n *Node) error {
 //
 // If the controllers do not use the default ports, other commands need the variable QUORATE_CONTROLLERS. In this case,
 // describe also prints the shell command that sets it: at the end of the ready line for scripts, and on its own line
-// for people.
+// for people. For a secure cluster, it prints the files with the credentials instead.
 func (s *supervisor) describe(w io.Writer) {
 	for _, n := range s.cluster.Nodes {
 		line := fmt.Sprintf("%s %d pid=%d", n.role(), n.ID, n.Pid)
@@ -307,16 +324,21 @@ func (s *supervisor) describe(w io.Writer) {
 	if external := s.cluster.external(); len(external) > 0 {
 		ready += " external=" + strings.Join(external, ",")
 	}
-	if s.cluster.Controllers[0] != fmt.Sprintf("%s:%d", host, PortBaseDefault+portsApart) {
+	if !s.cluster.Secure && s.cluster.Controllers[0] != fmt.Sprintf("%s:%d", host, PortBaseDefault+portsApart) {
 		export := "export QUORATE_CONTROLLERS=" + strings.Join(s.cluster.Controllers, ",")
 		ready += " " + export + "\n" + export
 	}
 	fmt.Fprintln(w, ready)
+	scheme := "http://"
+	if s.cluster.Secure {
+		scheme = "https://"
+		s.describeClients(w)
+	}
 	for i, command := range []string{"status", "topic create orders --partitions 3", "topic describe orders"} {
 		fmt.Fprintf(w, "%s quorate %s\n", []string{"try", "   "}[min(i, 1)], command)
 	}
 	if len(s.cluster.Nodes) > 0 {
-		address := "http://" + s.cluster.Nodes[0].Addresses.HTTP + "/"
+		address := scheme + s.cluster.Nodes[0].Addresses.HTTP + "/"
 		if s.faultToken != "" {
 			address += "#token=" + s.faultToken // a browser does not send this part to the server
 		}

@@ -43,6 +43,8 @@ type Controller struct {
 	Lineage       int32
 	// Reason explains why the controller is not part of the quorum. It is empty for all other controllers.
 	Reason string
+	// Listeners describes how the listeners are protected.
+	Listeners []*controllerpb.ListenerStatus
 }
 
 // Lag returns how many metadata records a node is behind the active controller, or -1 if this is unknown. Without an
@@ -135,7 +137,7 @@ func (v *Quorum) add(answer client.Answer) {
 		i = len(v.Nodes) - 1
 	}
 	n := &v.Nodes[i]
-	n.Address = answer.Address
+	n.Address, n.Listeners = answer.Address, s.GetListeners()
 	n.State, n.Index, n.Offset, n.Chain = s.GetState(), int64(s.GetAppliedIndex()), s.GetMetadataOffset(), s.GetChain()
 	n.ContactMs, n.Lineage, n.Reason = s.GetLastContactMs(), s.GetLineage(), s.GetStateReason()
 	if n.ID == v.Active {

@@ -32,7 +32,9 @@ type Status struct {
 	Brokers    []*controllerpb.BrokerDescription
 	Partitions PartitionCounts
 	Disks      []Disk
-	Attention  []Problem
+	// Insecure is not part of Attention, because the operator has accepted these listeners with insecure.listeners.
+	Insecure  []Exposure
+	Attention []Problem
 }
 
 // PartitionCounts counts the partitions in each state. A partition can be both under-replicated and moving (being
@@ -68,7 +70,7 @@ func ReadStatus(ctx context.Context, c *client.Client, quorum Quorum, answers []
 	if err != nil {
 		return nil, err
 	}
-	return NewStatus(quorum, brokers, unhealthy.Topics, moving, ReadDisks(ctx, c, answers, brokers)), nil
+	return NewStatus(quorum, brokers, unhealthy.Topics, moving, ReadNodes(ctx, c, answers, brokers)), nil
 }
 
 // ReadBrokers returns the registered brokers and the number of partitions that are being reassigned.
@@ -87,9 +89,15 @@ func ReadBrokers(ctx context.Context, read Reader) (brokers []*controllerpb.Brok
 
 // NewStatus combines facts into a status and finds the problems. topics must contain every partition that is not
 // healthy.
-func NewStatus(quorum Quorum, brokers []*controllerpb.BrokerDescription, topics []*controllerpb.TopicDescription, moving int, disks []Disk) *Status {
-	s := &Status{Quorum: quorum, Brokers: brokers, Partitions: countPartitions(brokers, topics, moving), Disks: disks}
-	s.Disks = slices.DeleteFunc(slices.Clone(s.Disks), func(d Disk) bool { return s.isDown(d.Node) }) // the caller may cache disks
+func NewStatus(quorum Quorum, brokers []*controllerpb.BrokerDescription, topics []*controllerpb.TopicDescription, moving int, nodes []*controllerpb.NodeStatusResponse) *Status {
+	s := &Status{Quorum: quorum, Brokers: brokers, Partitions: countPartitions(brokers, topics, moving)}
+	for _, n := range nodes {
+		s.Disks = append(s.Disks, Disk{n.GetNodeId(), n.GetDiskSizeBytes(), n.GetDiskFreeBytes()})
+		if names := InsecureListeners(n.GetListeners()); len(names) > 0 {
+			s.Insecure = append(s.Insecure, Exposure{n.GetNodeId(), names})
+		}
+	}
+	s.Disks = slices.DeleteFunc(s.Disks, func(d Disk) bool { return s.isDown(d.Node) }) // the caller may cache nodes
 	s.findProblems()
 	return s
 }
@@ -121,13 +129,13 @@ func isUnderReplicated(p *metadatapb.Partition) bool {
 	})
 }
 
-// ReadDisks returns the disk space of all nodes that answer, sorted by node id. The disk space of the controllers is
-// already in answers, so ReadDisks sends requests only to the brokers. A node with both roles appears once.
-func ReadDisks(ctx context.Context, c *client.Client, answers []client.Answer, brokers []*controllerpb.BrokerDescription) []Disk {
-	found := make([]Disk, 0, len(answers)+len(brokers))
+// ReadNodes returns the status of all nodes that answer, sorted by node id. The status of the controllers is
+// already in answers, so ReadNodes sends requests only to the brokers. A node with both roles appears once.
+func ReadNodes(ctx context.Context, c *client.Client, answers []client.Answer, brokers []*controllerpb.BrokerDescription) []*controllerpb.NodeStatusResponse {
+	found := make([]*controllerpb.NodeStatusResponse, 0, len(answers)+len(brokers))
 	for _, s := range answers {
 		if s.Err == nil {
-			found = append(found, Disk{s.Status.GetNodeId(), s.Status.GetDiskSizeBytes(), s.Status.GetDiskFreeBytes()})
+			found = append(found, s.Status)
 		}
 	}
 	var mu sync.Mutex
@@ -149,12 +157,12 @@ func ReadDisks(ctx context.Context, c *client.Client, answers []client.Answer, b
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			found = append(found, Disk{s.GetNodeId(), s.GetDiskSizeBytes(), s.GetDiskFreeBytes()})
+			found = append(found, s)
 		})
 	}
 	wg.Wait()
-	slices.SortFunc(found, func(x, y Disk) int { return cmp.Compare(x.Node, y.Node) })
-	return slices.CompactFunc(found, func(x, y Disk) bool { return x.Node == y.Node })
+	slices.SortFunc(found, func(x, y *controllerpb.NodeStatusResponse) int { return cmp.Compare(x.GetNodeId(), y.GetNodeId()) })
+	return slices.CompactFunc(found, func(x, y *controllerpb.NodeStatusResponse) bool { return x.GetNodeId() == y.GetNodeId() })
 }
 
 // findProblems sets the list of problems that need attention, the most serious first.

@@ -55,6 +55,9 @@ func (c *Config) needsAuthorization() string {
 			return "listener " + l.Name + " authenticates its clients"
 		}
 	}
+	if c.Values().Bool("http.authentication") {
+		return "http.authentication is true"
+	}
 	if c.nodesHaveTLS() {
 		return "the GRPC listener accepts the certificates of users"
 	}

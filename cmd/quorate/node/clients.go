@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 
@@ -92,7 +91,7 @@ func (c *Config) checkClientListeners() error {
 
 // exposesLogins reports whether other machines can read the logins of a listener.
 func (c *Config) exposesLogins(l image.Listener) bool {
-	return c.Protocol(l.Name) == saslPlaintext && l.Host != "localhost" && !net.ParseIP(l.Host).IsLoopback()
+	return c.Protocol(l.Name) == saslPlaintext && !isLoopback(l.Host)
 }
 
 // sasl returns the SASL settings of a listener.

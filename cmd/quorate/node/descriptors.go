@@ -36,6 +36,9 @@ func divideDescriptors(limit int, c *Config) (descriptors, error) {
 		return descriptors{}, fmt.Errorf("the limit of open files is %d, and a node needs at least %d: raise it with ulimit -n, or LimitNOFILE of the systemd unit", limit, descriptorsMin)
 	}
 	rest := limit - httpConnectionsMax
+	if c.servesHTTPS() {
+		rest -= httpHandshakesMax
+	}
 	if c.Has(Controller) {
 		rest -= raftnode.ConnectionsMax
 	}

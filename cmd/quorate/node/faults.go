@@ -21,7 +21,8 @@ import (
 )
 
 // FaultsPath is the path on the HTTP listener at which a node forwards requests for faults to its supervisor. Requests
-// need the header "Authorization: Bearer TOKEN". `quorate dev --faults` prints the address of the web console with the
+// need the header "Authorization: Bearer TOKEN", or the token in [console.TokenHeader].
+// `quorate dev --faults` prints the address of the web console with the
 // token: http://ADDRESS/#token=TOKEN.
 const FaultsPath = console.FaultsPath
 
@@ -173,6 +174,9 @@ func (h *faultHooks) forward() http.Handler {
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "http", Host: h.first.Supervisor})
 			r.Out.Header.Del("Origin") // it is the address of this node, not of the supervisor
+			if token := r.In.Header.Get(console.TokenHeader); token != "" {
+				r.Out.Header.Set("Authorization", "Bearer "+token)
+			}
 		},
 		ModifyResponse: func(r *http.Response) error {
 			r.Header = http.Header{"Content-Type": r.Header["Content-Type"]} // this node adds its own headers

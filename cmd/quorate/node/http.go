@@ -7,13 +7,16 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
-	"sync"
-	"sync/atomic"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"golang.org/x/net/netutil"
+	dto "github.com/prometheus/client_model/go"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/quorate/quorate/cmd/quorate/console"
+	"github.com/quorate/quorate/internal/security/acl"
 )
 
 // Limits of the HTTP listener.
@@ -24,6 +27,7 @@ const (
 	httpIdleTimeout     = time.Minute
 	httpHeaderBytesMax  = 16 << 10
 	httpConnectionsMax  = 64
+	httpHandshakesMax   = 16
 	httpShutdownTimeout = time.Second
 	metricsRequestsMax  = 4
 	readinessBytesMax   = 4096
@@ -33,72 +37,70 @@ const (
 // ready node, or "".
 type Readiness func() (why, notice string)
 
-// httpHandler returns a handler for the paths /livez, /readyz and /metrics, and with profiles also /debug/pprof/.
+// httpHandler returns a handler for the paths /livez, /readyz and /metrics, and with profiles also /debug/pprof/. Each
+// pattern needs a row in the table of rights, see httpGate.
 func httpHandler(ready Readiness, registry *prometheus.Registry, profiles bool) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		why, notice := ready()
-		if why == "" {
-			if fmt.Fprintln(w, "ok"); notice != "" {
-				fmt.Fprintln(w, notice)
-			}
-			return
+		// The texts can contain the ids and addresses of nodes.
+		detailed := console.ViewerOf(r.Context()).MayDescribe(acl.Cluster, acl.ClusterName)
+		switch {
+		case why != "" && detailed:
+			http.Error(w, why[:min(len(why), readinessBytesMax)], http.StatusServiceUnavailable)
+		case why != "":
+			http.Error(w, "not ready", http.StatusServiceUnavailable)
+		case notice != "" && detailed:
+			fmt.Fprintln(w, "ok\n"+notice)
+		default:
+			fmt.Fprintln(w, "ok")
 		}
-		w.WriteHeader(http.StatusServiceUnavailable)
-		fmt.Fprintln(w, why[:min(len(why), readinessBytesMax)])
 	})
-	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: metricsRequestsMax}))
+	mux.Handle("GET /metrics", metricsHandler(registry))
 	if profiles {
-		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-		mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
-		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+		pages := http.NewServeMux()
+		pages.HandleFunc("/debug/pprof/", pprof.Index)
+		pages.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
+		pages.HandleFunc("/debug/pprof/profile", pprof.Profile)
+		pages.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
+		pages.HandleFunc("/debug/pprof/trace", pprof.Trace)
+		mux.Handle("GET /debug/pprof/", pages)
 	}
 	return mux
 }
 
-// unserved counts the HTTP connections that ended before the server could read a request.
-type unserved struct {
-	count atomic.Int64
-	open  sync.Map // connections (net.Conn) without a request so far; the values are nil
-}
+// resourceLabels contains the labels of metrics whose values are the names of resources.
+var resourceLabels = map[string]acl.ResourceType{"topic": acl.Topic, "group": acl.Group}
 
-func (u *unserved) collector() prometheus.Collector {
-	return prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: "quorate_http_connections_unserved_total", Help: "Connections of the HTTP listener that ended without a readable request.",
-	}, func() float64 { return float64(u.count.Load()) })
-}
-
-// state is the ConnState function of the HTTP server. It counts a connection that closes before its first request.
-func (u *unserved) state(c net.Conn, s http.ConnState) {
-	switch s {
-	case http.StateNew:
-		u.open.Store(c, nil)
-	case http.StateClosed, http.StateHijacked:
-		if _, never := u.open.LoadAndDelete(c); never {
-			u.count.Add(1)
+// metricsHandler serves the metrics, without the samples of resources that the caller may not describe.
+func metricsHandler(registry *prometheus.Registry) http.HandlerFunc {
+	requests := semaphore.NewWeighted(metricsRequestsMax)
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !requests.TryAcquire(1) {
+			http.Error(w, fmt.Sprintf("%d requests for metrics are in progress; try again", metricsRequestsMax), http.StatusServiceUnavailable)
+			return
 		}
+		defer requests.Release(1)
+		hidden := func(l *dto.LabelPair) bool {
+			t, ok := resourceLabels[l.GetName()]
+			return ok && !console.ViewerOf(r.Context()).MayDescribe(t, l.GetValue())
+		}
+		visible := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+			families, err := registry.Gather()
+			for _, f := range families {
+				f.Metric = slices.DeleteFunc(f.Metric, func(m *dto.Metric) bool { return slices.ContainsFunc(m.GetLabel(), hidden) })
+			}
+			return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool { return len(f.Metric) == 0 }), err
+		})
+		promhttp.HandlerFor(visible, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 	}
 }
 
-type connKey struct{}
-
-// served returns a handler that records that the connection has had a request, and then calls h. The server calls a
-// handler only for requests that it could read.
-func (u *unserved) served(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		u.open.Delete(r.Context().Value(connKey{}))
-		h.ServeHTTP(w, r)
-	})
-}
-
 // serveHTTP serves HTTP until ctx ends. Then it waits up to httpShutdownTimeout for pending requests.
-func serveHTTP(ctx context.Context, listener net.Listener, handler http.Handler, tracker *unserved, logger *slog.Logger) error {
+func serveHTTP(ctx context.Context, listener net.Listener, handler http.Handler, conns *httpConns, logger *slog.Logger) error {
 	server := &http.Server{
-		Handler: tracker.served(handler), ConnState: tracker.state,
-		ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+		Handler: markServed(handler), ConnState: conns.state, ConnContext: conns.add,
 		ReadHeaderTimeout: httpHeaderTimeout, ReadTimeout: httpReadTimeout,
 		WriteTimeout: httpWriteTimeout, IdleTimeout: httpIdleTimeout, MaxHeaderBytes: httpHeaderBytesMax,
 		ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
@@ -113,7 +115,7 @@ func serveHTTP(ctx context.Context, listener net.Listener, handler http.Handler,
 			_ = server.Close()
 		}
 	}()
-	err := server.Serve(netutil.LimitListener(listener, httpConnectionsMax))
+	err := server.Serve(listener)
 	if ctx.Err() == nil {
 		return err
 	}

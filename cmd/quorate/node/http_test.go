@@ -58,7 +58,7 @@ func TestServeHTTPEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- serveHTTP(ctx, listener, httpHandler(func() (string, string) { return "", "" }, prometheus.NewRegistry(), false), new(unserved), slog.New(slog.DiscardHandler))
+		ended <- serveHTTP(ctx, listener, httpHandler(func() (string, string) { return "", "" }, prometheus.NewRegistry(), false), new(httpConns), slog.New(slog.DiscardHandler))
 	}()
 	client := &http.Client{Transport: &http.Transport{}}
 	resp, err := client.Get("http://" + listener.Addr().String() + "/livez")
@@ -84,7 +84,7 @@ func TestUnservedConnectionsAreCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	ended, bad := make(chan error, 1), new(unserved)
+	ended, bad := make(chan error, 1), new(httpConns)
 	go func() {
 		ended <- serveHTTP(ctx, listener, httpHandler(func() (string, string) { return "", "" }, prometheus.NewRegistry(), false), bad, slog.New(slog.DiscardHandler))
 	}()
@@ -101,9 +101,10 @@ func TestUnservedConnectionsAreCounted(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	left := 0
-	bad.open.Range(func(any, any) bool { left++; return true })
-	if got := bad.count.Load(); got != 3 || left != 0 {
+	bad.mu.Lock()
+	defer bad.mu.Unlock()
+	left := len(bad.open)
+	if got := bad.unserved.Load(); got != 3 || left != 0 {
 		t.Errorf("%d connections counted, want 3; %d are still tracked", got, left)
 	}
 }

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -134,8 +136,8 @@ func (c *Config) take(name, value, source string) (warnings []string, err error)
 	if s.Class == settings.NoEffect {
 		return []string{fmt.Sprintf("%s has no effect: %s", name, s.Why)}, nil
 	}
-	if strings.Contains(value, "-----BEGIN") { // the value would be shown wherever settings are listed
-		return nil, fmt.Errorf("%s contains a key or certificate: write it to a file, and set the path of the file", name)
+	if err := checkNoSecret(value); err != nil {
+		return nil, fmt.Errorf("%s %w", name, err)
 	}
 	converted, err := s.Convert(name, value)
 	if err == nil {
@@ -153,6 +155,18 @@ func (c *Config) take(name, value, source string) (warnings []string, err error)
 	}
 	c.given[s.Name] = given{value: converted, source: source, name: name}
 	return nil, nil
+}
+
+// checkNoSecret returns an error if a value contains a key or a password. No setting holds a secret, so the node can print
+// every value, and return it to Kafka clients. The keys of Kafka that take passwords have the class [settings.Refused].
+func checkNoSecret(value string) error {
+	if strings.Contains(value, "-----BEGIN") {
+		return errors.New("contains a key or certificate: write it to a file, and set the path of the file")
+	}
+	if u, err := url.Parse(value); err == nil && u.User != nil {
+		return errors.New("contains a URL with a user or a password, but settings are not secret: remove this part")
+	}
+	return nil
 }
 
 // unknownKey returns the error for an unknown key. It suggests a similar key, if there is one.

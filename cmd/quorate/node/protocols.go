@@ -46,8 +46,7 @@ func (n *exclusiveNetwork) Listen(ctx context.Context, address string) (net.List
 // acceptsTLS reports whether the GRPC, RAFT or HTTP listener accepts TLS. Its handshake then checks the first byte.
 func (c *Config) acceptsTLS(listener string) bool {
 	if listener == HTTPListener {
-		protocol, _ := c.Static("http.security.protocol")
-		return protocol == "SSL"
+		return c.servesHTTPS()
 	}
 	return c.nodesHaveTLS()
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"strings"
 	"time"
@@ -15,8 +14,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security"
+	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
 // Time limits for stopping a node.
@@ -37,6 +38,8 @@ type service interface {
 	// Ready reports whether the role serves requests. If it does not, reason explains why.
 	Ready() (ok bool, reason string)
 	Register(prometheus.Registerer) error
+	// Metadata returns the current image, which contains the users and ACLs for the HTTP listener.
+	Metadata() *image.Image
 }
 
 // RunOptions are the parameters of Run.
@@ -64,6 +67,8 @@ type RunOptions struct {
 
 	// certificates holds the certificates of the listeners. Run sets it.
 	certificates *certificates
+	// listeners describes how each listener is protected. Run sets it.
+	listeners []*controllerpb.ListenerStatus
 	// files are the limits of open files and connections. Run sets them.
 	files descriptors
 	// faults is nil unless the supervisor injects faults. Run sets it.
@@ -78,6 +83,9 @@ type RunOptions struct {
 // Run runs a node until ctx ends, and then stops it. If the node has both roles, the broker stops before the
 // controller.
 func Run(ctx context.Context, o RunOptions) (err error) {
+	if o.listeners, err = o.Config.checkExposure(); err != nil {
+		return err
+	}
 	limit, err := env.DescriptorsMax()
 	if err != nil {
 		return err
@@ -191,13 +199,10 @@ func (o RunOptions) serve(ctx context.Context, id Identity) error {
 			return fmt.Errorf("register metrics: %w", err)
 		}
 	}
-	tracker := new(unserved)
-	registry.MustRegister(tracker.collector())
-	var listener net.Listener // listen first, so that a port in use leaves the data directory unchanged
-	if l, ok := o.Config.Listener(HTTPListener); ok {
-		if listener, err = o.Env.Network.Listen(ctx, Address(l)); err != nil {
-			return fmt.Errorf("listen for HTTP on %s: %w; free the port or correct listeners", Address(l), err)
-		}
+	o.reportInsecure(registry)
+	listener, err := o.listenHTTP(ctx) // listen first, so that a port in use leaves the data directory unchanged
+	if err != nil {
+		return err
 	}
 	ended := make(chan struct{}, len(services)+1) // a buffer for every service, so that no sender blocks
 	var parts []*part
@@ -206,7 +211,7 @@ func (o RunOptions) serve(ctx context.Context, id Identity) error {
 	}
 	if listener != nil {
 		parts = append(parts, begin(ctx, func(ctx context.Context) error {
-			return o.serveWeb(ctx, id, listener, httpHandler(readiness(services), registry, o.Config.Values().Bool("http.pprof.enable")), tracker)
+			return o.serveWeb(ctx, id, listener, services, registry)
 		}, ended))
 	}
 	select {

@@ -39,6 +39,7 @@ func (s *fakeService) Run(ctx context.Context) error {
 	}
 }
 
+func (s *fakeService) Metadata() *image.Image               { return nil }
 func (s *fakeService) Ready() (bool, string)                { return false, s.name + " is starting" }
 func (s *fakeService) Register(prometheus.Registerer) error { return nil }
 

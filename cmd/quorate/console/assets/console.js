@@ -11,7 +11,7 @@ if (location.hash.startsWith('#token=')) {
 
 function authorization() {
   const token = sessionStorage.getItem('token')
-  return token ? {Authorization: `Bearer ${token}`} : {}
+  return token ? {'Quorate-Fault-Token': token} : {}
 }
 
 // morph makes the element old equal to next. Children with an id keep their element, also if they have moved.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -98,7 +99,7 @@ func (a *app) showBroker(offset int64, b *controllerpb.BrokerDescription) {
 		{"Rack", r.GetRack()},
 	}
 	for _, l := range r.GetListeners() {
-		details = append(details, [2]string{l.GetName(), listenerAddress(r, l.GetName())})
+		details = append(details, [2]string{l.GetName(), strings.TrimSpace(listenerAddress(r, l.GetName()) + " " + l.GetSecurityProtocol())})
 	}
 	details = append(details, [][2]string{
 		{"Last heartbeat", ageText(b.GetLastHeartbeatMs())},

@@ -107,15 +107,33 @@ func (c *dialedConn) Read(p []byte) (int, error) {
 		return n, err
 	}
 	c.seen += n
-	if err != nil && !errors.Is(err, net.ErrClosed) && !isTimeout(err) { // the listener closed the connection
+	if isClosedByPeer(err) {
 		c.seen = frameTypeAt + 1
-		if certs.PeerOf(c.Conn).TLS { // with TLS 1.3, the server checks the client after the client's handshake has ended
-			c.dials.set(c.address, dialNoTLS, fmt.Errorf("it closed the connection after the TLS handshake (%w): check the port and this client's certificate", err))
-		} else {
-			c.dials.set(c.address, dialForeign, nil)
-		}
+		c.recordEarlyClose(err)
 	}
 	return n, err
+}
+
+// Write also records an early close, because gRPC does not read after a failed write.
+func (c *dialedConn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	if isClosedByPeer(err) && c.dials.last(c.address).result == dialSilent {
+		c.recordEarlyClose(err)
+	}
+	return n, err
+}
+
+// recordEarlyClose records that the listener has closed the connection before its first frame.
+func (c *dialedConn) recordEarlyClose(err error) {
+	if certs.PeerOf(c.Conn).TLS { // with TLS 1.3, the server checks the client after the client's handshake has ended
+		c.dials.set(c.address, dialNoTLS, fmt.Errorf("it closed the connection after the TLS handshake (%w): check the port and this client's certificate", err))
+	} else {
+		c.dials.set(c.address, dialForeign, nil)
+	}
+}
+
+func isClosedByPeer(err error) bool {
+	return err != nil && !errors.Is(err, net.ErrClosed) && !isTimeout(err)
 }
 
 func isTimeout(err error) bool {

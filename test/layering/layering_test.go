@@ -161,3 +161,18 @@ func TestOutsideOnlyThroughEnv(t *testing.T) {
 		}
 	}
 }
+
+// Only package certs verifies the certificates of peers, so that no listener or dialer can omit one of its checks.
+func TestOnlyCertsVerifiesCertificates(t *testing.T) {
+	for _, f := range tree(t) {
+		if f.test || f.path == "internal/security/certs/handshake.go" {
+			continue
+		}
+		ast.Inspect(f.ast, func(n ast.Node) bool {
+			if id, ok := n.(*ast.Ident); ok && (id.Name == "InsecureSkipVerify" || id.Name == "ClientCAs") {
+				t.Errorf("%s: %s is used; do the handshake with a certs.Store", f.position(id.Pos()), id.Name)
+			}
+			return true
+		})
+	}
+}

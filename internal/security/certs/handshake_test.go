@@ -1,6 +1,7 @@
 package certs_test
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -127,6 +128,34 @@ func TestBothEndsCheckTheCertificate(t *testing.T) {
 			dialed, _ := r.connect(node, other, certs.Broker(1))
 			wantError(t, c.name+" as server", dialed.err, c.asServer)
 		}
+	})
+}
+
+func TestIntermediateCAs(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		below := func(parent *certs.Authority, name string) *certstest.CA {
+			return &certstest.CA{Authority: &certs.Authority{Pair: must(parent.Sign(&x509.Certificate{
+				Subject: pkix.Name{CommonName: name}, NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+			}))}, Revoked: r.Revoked}
+		}
+		root := below(r.Authority, "root")
+		issuer, namesake := below(root.Authority, "issuer"), below(root.Authority, "issuer")
+		certstest.Write(t, r.Trust, append(r.CertificatePEM(), root.CertificatePEM()...))
+		eve := issuer.NewPair(t, certs.Request{Name: "eve"})
+		check := func(what, want string, chain ...[]byte) {
+			client := r.Store(t, certs.Request{Name: "eve"}, func(c *certs.Config) {
+				certstest.Write(t, c.Files.Key, append(eve.KeystorePEM(), bytes.Join(chain, nil)...))
+			})
+			_, accepted := r.connect(client, r.Store(t, certstest.Broker(1)), certs.AnyNode)
+			wantError(t, what, accepted.err, want)
+		}
+		check("complete chain", "", issuer.CertificatePEM())
+		check("only the first CA of a subject is tried", "unknown authority", namesake.CertificatePEM(), issuer.CertificatePEM())
+		check("long chain", "outside 1 to 8", bytes.Repeat(issuer.CertificatePEM(), 8))
+		namesake.SetRevoked(t, eve.Certificate)
+		check("another CA has revoked the same serial number", "", issuer.CertificatePEM())
+		root.SetRevoked(t, issuer.Certificate)
+		check("revoked issuer", "is revoked", issuer.CertificatePEM())
 	})
 }
 

@@ -62,8 +62,11 @@ func (t *trust) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage, now ti
 		return time.Time{}, fmt.Errorf("the chain has %d certificates, outside 1 to %d", len(chain), chainMax)
 	}
 	options := x509.VerifyOptions{Roots: t.roots, Intermediates: x509.NewCertPool(), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}}
-	for _, c := range chain[1:] {
-		options.Intermediates.AddCert(c)
+	for i, c := range chain[1:] {
+		// Several CAs with one subject would let any peer cause a search with 100 signature checks.
+		if !slices.ContainsFunc(chain[1:1+i], func(earlier *x509.Certificate) bool { return bytes.Equal(earlier.RawSubject, c.RawSubject) }) {
+			options.Intermediates.AddCert(c)
+		}
 	}
 	paths, err := chain[0].Verify(options)
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.IncompatibleUsage {

@@ -86,7 +86,8 @@ func configs(im *image.Image, scope settings.Scope, own settings.Lookup, ownSour
 		if s.Has(settings.File) {
 			add(file, controllerpb.ConfigSource_CONFIG_SOURCE_STATIC)
 		}
-		add(func(string) (string, bool) { return s.Default, s.Default != "" }, controllerpb.ConfigSource_CONFIG_SOURCE_DEFAULT)
+		hasDefault := s.Default != "" || s.Has(settings.Topic) // for a topic, the default can be an empty list
+		add(func(string) (string, bool) { return s.Default, hasDefault }, controllerpb.ConfigSource_CONFIG_SOURCE_DEFAULT)
 		if len(c.Values) > 0 {
 			out = append(out, c)
 		}

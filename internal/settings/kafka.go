@@ -51,7 +51,7 @@ var KafkaKeys = []struct {
 	{NoEffect, "there are no share groups", `errors.deadletterqueue. share.`},
 	{NoEffect, "transactions have fixed limits here", `add.partitions.to.txn. transaction.`},
 	{NoEffect, "there is no tiered storage", `follower.fetch.last.tiered.offset.enable remote.`},
-	{NoEffect, "replication is not throttled", `alter.log.dirs.replication.quota. replication.quota.`},
+	{NoEffect, "throttles always measure one second", `alter.log.dirs.replication.quota. replication.quota.`},
 	{NoEffect, "a client may use 10 seconds of its quota at once", `controller.quota. quota.`},
 	{NoEffect, "there is one data directory", `cordoned.log.dirs`},
 	{NoEffect, "waiting requests are not kept in a purgatory", `

@@ -3,10 +3,12 @@ package kafka
 import (
 	"errors"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"net"
 	"reflect"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -182,5 +184,43 @@ func fillLists(v reflect.Value, counts []int) {
 		for i := range counts[0] {
 			fillLists(v.Index(i), counts[1:])
 		}
+	}
+}
+
+// A count of 2³¹−1 at any position of any request allocates nothing for its items. The positions include the count of
+// every list and of every set of tagged fields.
+func TestHugeCountsAllocateNothing(t *testing.T) {
+	const limit = 16 << 10 // for each request
+	eachRequest(func(name string, req kmsg.Request) {
+		version, count, replaced := req.GetVersion(), kbin.AppendInt32(nil, math.MaxInt32), 4
+		fillLists(reflect.ValueOf(req).Elem(), slices.Repeat([]int{1}, 8))
+		if req.SetVersion(version); req.IsFlexible() {
+			count, replaced = kbin.AppendCompactArrayLen(nil, math.MaxInt32), 1
+		}
+		valid := req.AppendTo(nil)
+		got := allocated(limit*(len(valid)+1), func() {
+			for i := range len(valid) - replaced + 1 {
+				body := slices.Concat(valid[:i], count, valid[i+replaced:])
+				if n, err := decodedBytes(req, body); err == nil && n <= decodedBytesMax {
+					_ = decode(req, body)
+				}
+			}
+		})
+		if got > limit*(len(valid)+1) {
+			t.Errorf("%s v%d: %d bytes allocated for %d positions", name, version, got, len(valid))
+		}
+	})
+}
+
+// The value of a tagged field can contain further tags, which the decoder stores in a map.
+func TestNestedTagsAreCounted(t *testing.T) {
+	req := &kmsg.FetchRequest{Version: 15}
+	for tag := range uint32(10_000) {
+		req.ReplicaState.UnknownTags.Set(tag, nil)
+	}
+	body := req.AppendTo(nil)
+	want, err := decodedBytes(req, body)
+	if got := allocated(want, func() { err = errors.Join(err, decode(&kmsg.FetchRequest{Version: 15}, body)) }); err != nil || got > want {
+		t.Errorf("the decoder allocated %d bytes, decodedBytes returned %d, %v", got, want, err)
 	}
 }

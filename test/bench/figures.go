@@ -40,6 +40,8 @@ var Figures = []Figure{
 		Reference: "read the file with its checksum", RatioAtMost: 15},
 	{What: "load 2,000,000 partitions from a snapshot", Unit: "ms", Name: "SnapshotLoad/2M",
 		Reference: "read the file with its checksum", AtMost: 2000, RatioAtMost: 10},
+	{What: "authorize a request for 100 partitions of 100 topics, with 10,000 ACLs", Unit: "µs", Name: "AuthorizeRequest",
+		Reference: "the same without an authorizer", AtMost: 50},
 	{What: "256 callers, three controllers: committed changes a second", Unit: "/s", Name: "CommitMany", Package: "quorum",
 		Reference: "bare hashicorp/raft, 256 callers", RatioAtLeast: 0.6},
 	{What: "the same through the product's client and gRPC", Unit: "/s", Name: "CommitMany",

@@ -199,7 +199,7 @@ func (b *Backend) SetConfig(t metadatapb.ResourceType, name, key, value string) 
 func (b *Backend) CreateTopic(name string, partitions int, replicas ...int32) image.TopicID {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	id := image.UUID{0: 1, 14: byte(b.offset >> 8), 15: byte(b.offset)}
+	id := image.UUID{0: 1, 7: 0xd1, 14: byte(b.offset >> 8), 15: byte(b.offset)} // tests search messages for these bytes
 	b.createLocked(name, id, partitions, replicas)
 	return id
 }

@@ -27,6 +27,10 @@ func (t transactions) Coordinate(_ string, r kmsg.Request, reply func(kmsg.Respo
 		reply(nil, t.b.RefuseTransactions)
 		return
 	}
+	if _, ok := r.(*kmsg.AddOffsetsToTxnRequest); ok { // not simulated: it always succeeds
+		reply(r.ResponseKind(), nil)
+		return
+	}
 	resp := t.b.decide(r)
 	if _, ok := resp.(transaction.ProducerIDNeeded); ok {
 		id, _ := t.b.Next(context.Background())

@@ -132,7 +132,7 @@ func (b *Broker) makeParts() error {
 	b.coordinatorMemory = coordinator.NewMemory(b.cfg.CoordinatorBytesMax)
 	b.groups = b.newGroups()
 	b.transactions = b.newTransactions()
-	b.cfg.Kafka.Authorizer, b.cfg.Kafka.Audit = b.cfg.Authorizer, b.cfg.Audit
+	b.cfg.Kafka.Authorizer, b.cfg.Kafka.Audit, b.cfg.Kafka.Panics = b.cfg.Authorizer, b.cfg.Audit, b.cfg.Panics
 	b.kafka = kafka.NewServer(b.cfg.Kafka, kafka.Backend{
 		Metadata: clusterView{b}, Settings: b.cfg.Settings, Partitions: b.replicas, LogDir: logDir{b},
 		Admin: &admin{

@@ -13,6 +13,7 @@ import (
 	"github.com/quorate/quorate/broker/sasl"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/panics"
 	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/internal/settings"
@@ -42,6 +43,8 @@ type Config struct {
 	Authorizer *security.Authorizer
 	// Audit records refused and administrative requests. It may be nil.
 	Audit *security.Audit
+	// Panics keeps a panic in one request from ending the process. It may be nil.
+	Panics *panics.Catcher
 	// GRPCConnectionsMax limits the open connections of the GRPC listener. Default [client.ConnectionsMax].
 	GRPCConnectionsMax int
 	// TLS configures the GRPC listener and all outgoing connections. Nil means plain text.

@@ -23,7 +23,7 @@ type server struct {
 }
 
 func (b *Broker) gate() gate.Gate {
-	return gate.Gate{TLS: b.cfg.TLS, Authorizer: b.cfg.Authorizer, Audit: b.cfg.Audit, Image: b.newest.Image}
+	return gate.Gate{TLS: b.cfg.TLS, Authorizer: b.cfg.Authorizer, Audit: b.cfg.Audit, Panics: b.cfg.Panics, Image: b.newest.Image}
 }
 
 func newServer(source reader.Source, register func(grpc.ServiceRegistrar), g gate.Gate) *server {

@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/panics"
 	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/internal/settings"
@@ -59,6 +60,8 @@ type Config struct {
 	Authorizer *security.Authorizer
 	// Audit records refused and administrative requests. It may be nil.
 	Audit *security.Audit
+	// Panics keeps a panic in one request from ending the process. It may be nil.
+	Panics *panics.Catcher
 
 	// ElectionTimeout is Raft's heartbeat, election and lease timeout. Default 300 ms.
 	ElectionTimeout time.Duration

@@ -106,7 +106,7 @@ func New(cfg Config) (*Node, error) {
 		ElectionTimeout: cfg.ElectionTimeout, HeartbeatInterval: cfg.HeartbeatInterval,
 		LeaderRebalance: cfg.LeaderRebalance, ImbalanceCheckInterval: cfg.ImbalanceCheckInterval, UncleanCheckInterval: cfg.UncleanCheckInterval,
 		Limits: cfg.Limits, Defaults: cfg.Defaults, Env: cfg.Env, Logger: cfg.Logger, Fatal: cfg.Fatal, OutOfQuorum: n.raft.OutOfQuorum(),
-		Activated: func() { n.processes.onActivated() },
+		Activated: func() { n.processes.onActivated() }, Panics: cfg.Panics,
 	}, n.raft, n.fsm)
 	n.streams = metadatastream.New(metadatastream.Config{
 		ClusterID: cfg.ClusterID, NodeID: cfg.NodeID, Logger: cfg.Logger, Stopped: n.loop.Done(),
@@ -183,7 +183,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 }
 
 func (n *Node) gate() gate.Gate {
-	return gate.Gate{TLS: n.cfg.TLS, Authorizer: n.cfg.Authorizer, Audit: n.cfg.Audit, Image: n.fsm.Image}
+	return gate.Gate{TLS: n.cfg.TLS, Authorizer: n.cfg.Authorizer, Audit: n.cfg.Audit, Panics: n.cfg.Panics, Image: n.fsm.Image}
 }
 
 // serve starts the gRPC server.

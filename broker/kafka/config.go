@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/panics"
 	"github.com/quorate/quorate/internal/security"
 )
 
@@ -20,6 +21,8 @@ type Config struct {
 	Authorizer *security.Authorizer
 	// Audit records refused and administrative requests. It may be nil.
 	Audit *security.Audit
+	// Panics keeps a panic in one request from ending the process. It may be nil.
+	Panics *panics.Catcher
 
 	// LogLevel is the level of the node's logger, which clients can change. Nil means that they cannot.
 	LogLevel *slog.LevelVar

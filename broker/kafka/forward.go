@@ -38,6 +38,7 @@ func (s *Server) forward(r *request, timeoutMillis int32, work func(ctx context.
 	s.forwards.wg.Go(func() {
 		defer s.forwards.slots.Release(slots)
 		defer cancel()
+		defer s.cfg.Panics.Recover(r.entry.name, func() { r.conn.close(reasonPanic) })
 		work(ctx)
 	})
 }

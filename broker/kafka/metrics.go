@@ -24,6 +24,7 @@ const (
 	reasonTooManyOfAddress = "too many connections of one address"
 	reasonHandshake        = "TLS handshake failed"
 	reasonProduceFailed    = "produce without acknowledgement failed"
+	reasonPanic            = "panic"
 	reasonRecords          = "records cannot be read"
 	reasonLogin            = "login failed"
 	reasonLoginTime        = "login timed out"
@@ -42,7 +43,7 @@ const (
 // reasons contains all reasons for closing a connection. A counter for each reason is exported from the start, because
 // Prometheus cannot calculate a rate for a counter that appears only with its first event.
 var reasons = [...]string{
-	reasonDone, reasonPeerClosed, reasonShutdown, reasonIdle, reasonStalled, reasonSize, reasonForeign, reasonMalformed,
+	reasonDone, reasonPeerClosed, reasonShutdown, reasonIdle, reasonStalled, reasonSize, reasonForeign, reasonMalformed, reasonPanic,
 	reasonUnknownKey, reasonVersion, reasonTooMany, reasonTooManyOfAddress, reasonHandshake, reasonProduceFailed, reasonRecords,
 	reasonLogin, reasonLoginTime, reasonEvicted, reasonExpired, reasonWithdrawn, reasonRate,
 }

@@ -184,7 +184,8 @@ func (c *conn) decode(r *request, body []byte) (reason string) {
 }
 
 // start adds a request to the queue of the writer, which determines the order of the responses, and calls the handler.
-func (c *conn) start(r *request, handle handler) string {
+func (c *conn) start(r *request, handle handler) (reason string) {
+	defer c.s.cfg.Panics.Recover(r.entry.name, func() { reason = reasonPanic })
 	r.arrived = c.s.clock.Now()
 	r.metrics = c.s.metrics
 	r.ctx = c.ctx

@@ -14,6 +14,7 @@ type writer struct {
 
 func (w *writer) run() {
 	defer w.end()
+	defer w.c.s.cfg.Panics.Recover("response", func() { w.c.close(reasonPanic) })
 	for {
 		r, ok := w.next()
 		if !ok {

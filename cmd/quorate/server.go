@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate/cmd/quorate/node"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/panics"
 )
 
 type serverFlags struct {
@@ -81,7 +82,7 @@ func (a *app) server(ctx context.Context, f *serverFlags, logger *slog.Logger, l
 	reload := make(chan struct{}, 1)
 	defer handleNodeSignals(logger, a.stderr, f.logFormat == "json", reload)()
 	return node.Run(ctx, node.RunOptions{
-		MakePrivate: env.MakePrivate,
+		MakePrivate: env.MakePrivate, Panics: panics.NewCatcher(logger, e.Now),
 
 		Config: cfg, Env: e, Logger: logger, LogLevel: level, Version: version(), Parent: a.variable(node.ParentVariable), Stderr: a.stderr, Exit: os.Exit,
 		Explain: func(err error) error { return explain(err) }, Reload: reload,

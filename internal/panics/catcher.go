@@ -31,7 +31,12 @@ func NewCatcher(logger *slog.Logger, now func() time.Time) *Catcher {
 }
 
 // Count returns the number of recovered panics.
-func (c *Catcher) Count() int64 { return c.count.Load() }
+func (c *Catcher) Count() int64 {
+	if c == nil {
+		return 0
+	}
+	return c.count.Load()
+}
 
 // Recover stops a panic and calls fail, which must end the request. It works only if it is deferred directly.
 func (c *Catcher) Recover(request string, fail func()) {

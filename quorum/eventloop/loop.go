@@ -12,6 +12,7 @@ import (
 	"github.com/quorate/quorate/fsm"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/panics"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/quorum/controller"
 	"github.com/quorate/quorate/quorum/raftnode"
@@ -44,6 +45,8 @@ type Config struct {
 
 	Env    *env.Env
 	Logger *slog.Logger
+	// Panics keeps a panic in one request from ending the process. It may be nil.
+	Panics *panics.Catcher
 	// Fatal ends the process and does not return.
 	Fatal func(error)
 	// OutOfQuorum is closed when this controller no longer belongs to the quorum and must never be active again. It may

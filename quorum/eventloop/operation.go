@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/panics"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/quorum/controller"
@@ -97,6 +98,7 @@ func (l *Loop) Do(ctx context.Context, op *Operation) (result, error) {
 	if l.active.Load() == nil {
 		return result{}, ErrNotActive
 	}
+	op.catchPanics(l.cfg.Panics)
 	op.ctx, op.arrived = ctx, l.env.Now()
 	if op.Heartbeat != nil {
 		l.heartbeats.record(l.fsm.Image(), op.Heartbeat, op.arrived)
@@ -117,6 +119,23 @@ func (l *Loop) Do(ctx context.Context, op *Operation) (result, error) {
 		return result{}, ErrOutcomeUnknown
 	case <-l.stopped:
 		return result{}, ErrOutcomeUnknown
+	}
+}
+
+// catchPanics turns a panic in the decision about a request into a refusal. This is safe, because decisions are pure.
+func (op *Operation) catchPanics(c *panics.Catcher) {
+	decide, size := op.Decide, op.Size
+	op.Decide = func(v controller.View) (p Plan) {
+		defer c.Recover(op.Cause.GetName(), func() {
+			p.err = controllerpb.Refuse(controllerpb.ErrorCode_ERROR_CODE_INVALID_REQUEST, "%v", panics.ErrPanicked)
+		})
+		return decide(v)
+	}
+	if size != nil {
+		op.Size = func(v controller.View) int {
+			defer c.Recover(op.Cause.GetName(), func() {}) // the estimate is then 0
+			return size(v)
+		}
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/panics"
 	"github.com/quorate/quorate/internal/security"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
@@ -59,6 +60,8 @@ type RunOptions struct {
 	Stderr io.Writer
 	// Explain converts an error for the message on Stderr. Nil means no conversion.
 	Explain func(error) error
+	// Panics keeps a panic in one request from ending the process. It is nil in tests, which must not hide panics.
+	Panics *panics.Catcher
 	// Exit ends the process immediately. Run calls it if continuing could damage the cluster, or if stopping takes too
 	// long.
 	Exit func(code int)
@@ -193,7 +196,7 @@ func (o RunOptions) serve(ctx context.Context, id Identity) error {
 		Name: "quorate_build_info", Help: "Always 1. The label contains the version of the program.", ConstLabels: prometheus.Labels{"version": o.Version},
 	})
 	build.Set(1)
-	registry.MustRegister(build, o.certificates)
+	registry.MustRegister(build, o.certificates, panicCounter(o.Panics))
 	for _, s := range services {
 		if err := s.Register(registry); err != nil {
 			return fmt.Errorf("register metrics: %w", err)
@@ -229,6 +232,12 @@ func (o RunOptions) serve(ctx context.Context, id Identity) error {
 		errs = append(errs, p.stop())
 	}
 	return errors.Join(errs...)
+}
+
+func panicCounter(c *panics.Catcher) prometheus.Collector {
+	return prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "quorate_request_panics_total", Help: "Requests that have failed because of a panic. Each of them is a bug.",
+	}, func() float64 { return float64(c.Count()) })
 }
 
 // stopMax returns the time limit for stopping.

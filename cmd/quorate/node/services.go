@@ -22,7 +22,7 @@ func (o RunOptions) services(id Identity) ([]service, error) {
 	if o.Config.Has(Broker) {
 		cfg := o.Config.broker(id, directory)
 		cfg.Kafka.LogLevel = o.LogLevel
-		cfg.Authorizer, cfg.Audit, cfg.Protection = o.authorizer, o.audit, o.listeners
+		cfg.Authorizer, cfg.Audit, cfg.Protection, cfg.Panics = o.authorizer, o.audit, o.listeners, o.Panics
 		cfg.TLS = o.certificates.nodes
 		cfg.Attached = o.Config.Has(Controller)
 		cfg.Kafka.ConnectionsMax = o.files.kafka
@@ -41,7 +41,7 @@ func (o RunOptions) services(id Identity) ([]service, error) {
 		cfg := o.Config.controller(id)
 		cfg.Env, cfg.Logger, cfg.Fatal = o.Env, o.Logger, o.fatal
 		cfg.GRPCConnectionsMax = o.files.grpc
-		cfg.Authorizer, cfg.Audit, cfg.Protection = o.authorizer, o.audit, o.listeners
+		cfg.Authorizer, cfg.Audit, cfg.Protection, cfg.Panics = o.authorizer, o.audit, o.listeners, o.Panics
 		cfg.TLS, cfg.RaftTLS = o.certificates.nodes, o.certificates.raft
 		cfg.RaftBegun, cfg.BeginRaft = id.RaftBegun, func() error { return beginRaft(o.Env.FS, o.Config.DataDir) }
 		if o.faults != nil {

@@ -27,9 +27,9 @@ type producers struct {
 	value    []byte
 }
 
-func startProducers(b *testing.B) *producers {
+func startProducers(b *testing.B, o cluster.Options) *producers {
 	b.Helper()
-	c := cluster.Start(b, cluster.Options{})
+	c := cluster.Start(b, o)
 	c.Must(b, "topic", "create", "all", "--partitions", "6", "--replication-factor", "3")
 	c.Must(b, "topic", "create", "one", "--partitions", "6", "--replication-factor", "1")
 	c.WholeISRs(b, time.Minute)
@@ -46,7 +46,7 @@ func startProducers(b *testing.B) *producers {
 // BenchmarkProduceMany measures acknowledged records of 1 KiB per second with acks=all and three replicas. The
 // reference uses acks=1 and one replica.
 func BenchmarkProduceMany(b *testing.B) {
-	p := startProducers(b)
+	p := startProducers(b, cluster.Options{})
 	p.flood(b, p.all)
 	p.flood(b, p.one)
 	var rounds Rounds
@@ -81,7 +81,7 @@ func (p *producers) flood(b *testing.B, client *kgo.Client) float64 {
 // BenchmarkProduceOne measures the median time to produce a single record of 1 KiB, in milliseconds, with acks=all and
 // three replicas. The reference uses acks=1 and one replica.
 func BenchmarkProduceOne(b *testing.B) {
-	p := startProducers(b)
+	p := startProducers(b, cluster.Options{})
 	p.singly(b, p.all)
 	p.singly(b, p.one)
 	var rounds Rounds

@@ -72,7 +72,9 @@ func TestCertificatesAndCAAreReplacedUnderLoad(t *testing.T) {
 		next := certstest.New(t, c.ca.ClusterID)
 		certstest.Write(t, c.ca.Trust, append(c.ca.CertificatePEM(), next.CertificatePEM()...))
 		old := c.ca.Store(t, adminCertificate)
-		before := orPanic(c.client(old).Active(t.Context()))
+		observer := c.client(old)
+		before := orPanic(observer.Active(t.Context()))
+		observer.Close()
 		time.Sleep(certs.ReloadInterval)
 
 		var pairs []certs.Pair
@@ -81,7 +83,7 @@ func TestCertificatesAndCAAreReplacedUnderLoad(t *testing.T) {
 			certstest.Write(t, n.keystore, pairs[i].KeystorePEM())
 			time.Sleep(time.Second)
 		}
-		time.Sleep(certs.ReloadInterval)
+		time.Sleep(certs.ReloadInterval + 10*time.Second) // the nodes renew their connections one by one
 		for _, port := range []string{grpcPort, raftPort, sslPort} {
 			conn := orPanic(c.dial(old, "n3"+port))
 			if !conn.(interface{ ConnectionState() tls.ConnectionState }).ConnectionState().PeerCertificates[0].Equal(pairs[2].Certificate) {
@@ -91,7 +93,10 @@ func TestCertificatesAndCAAreReplacedUnderLoad(t *testing.T) {
 		}
 
 		certstest.Write(t, c.ca.Trust, next.CertificatePEM())
-		time.Sleep(certs.ReloadInterval + 3*time.Second)
+		time.Sleep(certs.ReloadInterval)
+		if strings.Contains(c.logged(), "no longer trusted") {
+			t.Error("connections between nodes still depended on the old CA")
+		}
 		wantText(t, c.client(old).Statuses(t.Context())[0].Err, "this client's certificate")
 		if after := orPanic(c.client(next.Store(t, adminCertificate)).Active(t.Context())); after != before {
 			t.Errorf("the active controller was %+v and is %+v", before, after)

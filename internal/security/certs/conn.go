@@ -36,6 +36,7 @@ type conn struct {
 	*tls.Conn
 	store  *Store
 	opened time.Time
+	own    *identity // sent to the peer
 	peer   Peer
 	chain  []*x509.Certificate // sent by the peer
 	usage  x509.ExtKeyUsage    // the usage that chain must permit

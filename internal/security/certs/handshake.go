@@ -62,7 +62,7 @@ func (s *Store) accept(ctx context.Context, raw net.Conn, onHello func()) (net.C
 		}
 		config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			onHello()
-			return &s.own.Load().pair, nil
+			return &c.own.pair, nil
 		}
 		config.VerifyConnection = func(state tls.ConnectionState) error {
 			if len(state.PeerCertificates) == 0 && config.ClientAuth != tls.RequireAnyClientCert {
@@ -111,7 +111,7 @@ func (n network) Dial(ctx context.Context, address string) (net.Conn, error) {
 	c, config := s.newConn(x509.ExtKeyUsageServerAuth)
 	// Package tls can verify only host names, so VerifyConnection does the whole verification.
 	config.InsecureSkipVerify, config.ServerName = true, host
-	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &s.own.Load().pair, nil }
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &c.own.pair, nil }
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		if err := c.identify(state.PeerCertificates); err != nil {
 			return err
@@ -134,7 +134,7 @@ func (n network) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 // newConn returns a connection before its handshake, and the part of the configuration that clients and servers share.
 func (s *Store) newConn(usage x509.ExtKeyUsage) (*conn, *tls.Config) {
-	c := &conn{store: s, opened: s.cfg.Env.Now(), usage: usage, peer: Peer{TLS: true, Principal: security.Anonymous}}
+	c := &conn{store: s, own: s.own.Load(), opened: s.cfg.Env.Now(), usage: usage, peer: Peer{TLS: true, Principal: security.Anonymous}}
 	return c, &tls.Config{
 		MinVersion: max(s.cfg.VersionMin, tls.VersionTLS12), MaxVersion: s.cfg.VersionMax, CipherSuites: s.cfg.CipherSuites,
 		SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true, Time: s.cfg.Env.Now,

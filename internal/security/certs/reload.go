@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"bytes"
 	"context"
 	"crypto/x509"
 	"fmt"
@@ -140,11 +141,18 @@ func (s *Store) closeUntrusted() {
 	}
 }
 
-// closeOneOld closes one outgoing connection that has reached connectionAgeMax. Its user then connects again.
+// closeOneOld closes one connection to another node that must be renewed. The dialer then connects again.
+//
+// These are outgoing connections that have reached connectionAgeMax, and connections on which this node has sent a
+// certificate of its previous CA. Otherwise all of the latter would end at the same time when that CA is removed, which
+// can cause an election.
 func (s *Store) closeOneOld() {
-	now := s.cfg.Env.Now()
+	now, current := s.cfg.Env.Now(), s.own.Load().chain[0]
 	for _, c := range s.openConns() {
-		if c.usage == x509.ExtKeyUsageServerAuth && now.Sub(c.opened) >= connectionAgeMax {
+		sent := c.own.chain[0]
+		sameCA := bytes.Equal(sent.RawIssuer, current.RawIssuer) && bytes.Equal(sent.AuthorityKeyId, current.AuthorityKeyId)
+		isOld := c.usage == x509.ExtKeyUsageServerAuth && now.Sub(c.opened) >= connectionAgeMax
+		if isNode(c.peer.Node) && (isOld || !sameCA) {
 			c.Close()
 			return
 		}

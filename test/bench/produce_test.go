@@ -38,6 +38,9 @@ func startProducers(b *testing.B, o cluster.Options) *producers {
 	options := []kgo.Opt{
 		kgo.DisableIdempotentWrite(), kgo.MaxBufferedRecords(recordsBuffered), kgo.ProducerBatchCompression(kgo.NoCompression()),
 	}
+	if o.Secure {
+		options = append(options, asAdmin(b, c)...)
+	}
 	p.all = c.Client(b, append(options, kgo.DefaultProduceTopic("all"), kgo.RequiredAcks(kgo.AllISRAcks()))...)
 	p.one = c.Client(b, append(options, kgo.DefaultProduceTopic("one"), kgo.RequiredAcks(kgo.LeaderAck()))...)
 	return p

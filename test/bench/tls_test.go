@@ -4,8 +4,15 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/quorate/quorate/cmd/quorate/dev"
+	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/internal/security/certs/certstest"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	"github.com/quorate/quorate/quorum"
@@ -27,6 +34,24 @@ func BenchmarkTLSProduce(b *testing.B) {
 	}
 	many.Report(b)
 	one.ReportAs(b, "one-")
+}
+
+// asAdmin returns the options with which a client logs in to a secure cluster.
+func asAdmin(b *testing.B, c *cluster.Cluster) []kgo.Opt {
+	e, credentials := env.OS(""), dev.CredentialsOf(c.Dir, dev.Admin)
+	store, err := credentials.TLS(e)
+	if err != nil {
+		b.Fatal(err)
+	}
+	login, err := credentials.Login(e.FS)
+	if err != nil {
+		b.Fatal(err)
+	}
+	network := store.Network(e.Network, certs.AnyHost)
+	return []kgo.Opt{
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) }),
+		kgo.SASL(scram.Auth{User: dev.Admin, Pass: string(login.Password.Reveal())}.AsSha512Mechanism()),
+	}
 }
 
 // BenchmarkTLSCommit measures the median time of a metadata change with one caller, in milliseconds, with TLS between the

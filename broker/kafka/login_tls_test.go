@@ -10,12 +10,15 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	franzsasl "github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/quorate/quorate/broker/sasl/sasltest"
+	"github.com/quorate/quorate/internal/security"
+	"github.com/quorate/quorate/internal/security/acl"
 	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/internal/security/certs/certstest"
 )
@@ -120,4 +123,28 @@ func TestCertificateAndSASL(t *testing.T) {
 			t.Error("the client must be served only after its login")
 		}
 	}, func(s *loginSetup) { s.tls = certs.AuthRequired })
+}
+
+// The rights of a connection belong to the user of its login, or without SASL to the subject of its certificate. Only
+// the logins of super users are in the audit log.
+func TestPrincipalOfAConnection(t *testing.T) {
+	superUsers := func(s *loginSetup) {
+		s.tls = certs.AuthRequired
+		s.kafka.Authorizer = security.NewAuthorizer(acl.Policy{SuperUsers: []string{"User:alice", "User:CN=root"}}, s.kafka.Audit)
+	}
+	check := func(r *loginRig, super, other *wire) {
+		if len(do[*kmsg.MetadataResponse](super, allTopics()).Topics) != 1 || len(do[*kmsg.MetadataResponse](other, allTopics()).Topics) != 0 {
+			r.t.Error("only the super user must see the topic")
+		}
+		if text := r.audit.String(); strings.Count(text, "super user") != 1 {
+			r.t.Errorf("want one login in the audit log:\n%s", text)
+		}
+	}
+	withLogins(t, func(t *testing.T, r *loginRig) {
+		root := r.ca.NewPair(t, certs.Request{Name: "root"})
+		check(r, r.dialAs(root).logIn(scramAlice), r.dialAs(root).logIn(scramEve))
+	}, superUsers)
+	withLogins(t, func(t *testing.T, r *loginRig) {
+		check(r, r.dialAs(r.ca.NewPair(t, certs.Request{Name: "root"})), r.dialAs(r.ca.NewPair(t, certs.Request{Name: "alice"})))
+	}, superUsers, onlyTLS(certs.AuthRequired))
 }

@@ -116,6 +116,8 @@ var Figures = []Figure{
 	{What: "produce 1 KiB records in transactions of 100, one client", Unit: "/s", Name: "Transactions/1",
 		Reference: "idempotent, same client, waits after 100 records", RatioAtLeast: 0.5},
 	{What: "the same with 16 clients", Unit: "/s", Name: "Transactions/16", Reference: "idempotent, 16 clients"},
+	{What: "1,000 SCRAM logins over TLS at once: slowest heartbeat of a group member", Unit: "ms", Name: "LoginStorm",
+		Reference: "the same without logins", AtMost: 100},
 	{What: "produce one 1 KiB record alone, acks=all RF 3", Unit: "ms", Name: "ProduceOne", Reference: "acks=1 RF 1, same client"},
 }
 

@@ -26,6 +26,16 @@ func TestCommandBesideCluster(t *testing.T) {
 	}
 }
 
+// The command gets the certificate and the password of admin. It finds the only mechanism that the broker offers.
+func TestCommandBesideSecureCluster(t *testing.T) {
+	t.Parallel()
+	cmd := exec.CommandContext(t.Context(), cluster.Build(t), "dev", "--secure", "--nodes", "1", "--port-base", "0", "--set", "sasl.enabled.mechanisms=PLAIN", "--",
+		"quorate", "group", "list")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 // The command ends during the first round. The recovery is still checked, here of a node with both roles.
 func TestChaosWithShortCommand(t *testing.T) {
 	t.Parallel()

@@ -52,7 +52,7 @@ func (c *Config) checkExposure() (listeners []*controllerpb.ListenerStatus, err 
 	switch insecure := strings.Join(inspect.InsecureListeners(listeners), ","); {
 	case len(refused) > 0:
 		return nil, &ConfigError{fmt.Errorf("other machines could use %s without authentication: %s (docs/security.md); or, on a trusted network, add the line insecure.listeners=%s",
-			strings.Join(refused, ", "), strings.Join(remedies, ", "), insecure)}
+			strings.Join(refused, ", "), strings.Join(remedies, "; "), insecure)}
 	case insecure != "" && c.policy().AllowUnprotected:
 		return nil, &ConfigError{fmt.Errorf("allow.everyone.if.no.acl.found=true would open every resource without an ACL to the unauthenticated peers of %s; remove it, and give rights to User:ANONYMOUS instead", insecure)}
 	}

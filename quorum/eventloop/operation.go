@@ -125,6 +125,9 @@ func (l *Loop) Do(ctx context.Context, op *Operation) (result, error) {
 // catchPanics turns a panic in the decision about a request into a refusal. This is safe, because decisions are pure.
 func (op *Operation) catchPanics(c *panics.Catcher) {
 	decide, size := op.Decide, op.Size
+	if decide == nil { // a read
+		return
+	}
 	op.Decide = func(v controller.View) (p Plan) {
 		defer c.Recover(op.Cause.GetName(), func() {
 			p.err = controllerpb.Refuse(controllerpb.ErrorCode_ERROR_CODE_INVALID_REQUEST, "%v", panics.ErrPanicked)

@@ -2,12 +2,15 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
@@ -35,16 +38,11 @@ func Resolve(ctx context.Context, a Access, name string) (string, error) {
 		now, err := a.shared.controllers.Active(ctx)
 		return strconv.Itoa(int(now.ID)), err
 	case (role == "coordinator" || role == "transaction") && of != "":
-		c, err := a.Client()
-		if err != nil {
-			return "", err
-		}
-		defer c.Close()
-		find := kadm.NewClient(c).FindGroupCoordinators
+		find := (*kadm.Client).FindGroupCoordinators
 		if role == "transaction" {
-			find = kadm.NewClient(c).FindTxnCoordinators
+			find = (*kadm.Client).FindTxnCoordinators
 		}
-		found := find(ctx, of)[of]
+		found := a.askAllBrokers(ctx, func(ctx context.Context, c *kadm.Client) kadm.FindCoordinatorResponse { return find(c, ctx, of)[of] })
 		return strconv.Itoa(int(found.NodeID)), found.Err
 	case role == "leader" || role == "follower":
 		p, err := a.partition(ctx, of)
@@ -92,4 +90,29 @@ func (a Access) partition(ctx context.Context, name string) (*controllerpb.Parti
 		}
 	}
 	return nil, fmt.Errorf("partition %s does not exist", name)
+}
+
+// askAllBrokers returns the first answer without an error, or else the last error. A request to only one broker would
+// wait for its timeout if that broker is paused.
+func (a Access) askAllBrokers(ctx context.Context, ask func(context.Context, *kadm.Client) kadm.FindCoordinatorResponse) kadm.FindCoordinatorResponse {
+	var pending sync.WaitGroup
+	defer pending.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answers := make(chan kadm.FindCoordinatorResponse, len(a.Kafka))
+	for _, address := range a.Kafka {
+		c, err := a.Client(kgo.SeedBrokers(address))
+		if err != nil {
+			return kadm.FindCoordinatorResponse{Err: err}
+		}
+		defer c.Close()
+		pending.Go(func() { answers <- ask(ctx, kadm.NewClient(c)) })
+	}
+	found := kadm.FindCoordinatorResponse{Err: errors.New("the cluster has no broker")}
+	for range a.Kafka {
+		if found = <-answers; found.Err == nil {
+			break
+		}
+	}
+	return found
 }

@@ -38,7 +38,7 @@ func (r Round) Run(ctx context.Context, c Cluster, limit time.Duration) ([]Injec
 
 // runUntil is like Run, but ends the faults early when stop is closed. The result omits the faults that were not yet due.
 func (r Round) runUntil(ctx context.Context, stop <-chan struct{}, c Cluster, limit time.Duration) ([]Injected, error) {
-	run := round{cluster: c, begun: time.Now(), busy: map[string]bool{}, repairs: map[string]Event{}}
+	run := round{cluster: c, begun: time.Now(), busy: map[string]bool{}, repairs: map[string]Event{}, resolved: map[Event]string{}}
 	type step struct {
 		at time.Duration
 		do func(context.Context) error
@@ -107,12 +107,14 @@ type round struct {
 	busy     map[string]bool // processes, disks and connections that have a fault
 	// repairs contains the nodes that may end because of a fault, each with the event that starts it again.
 	repairs map[string]Event
+	// resolved contains the node of each fault, see resolve.
+	resolved map[Event]string
 }
 
 func (r *round) begin(ctx context.Context, i *Injected) error {
 	r.injected = append(r.injected, i)
 	f := &i.Fault
-	id, err := Resolve(ctx, r.cluster.Access(), f.Node)
+	id, err := r.resolve(ctx, i.Event)
 	if err != nil {
 		i.Skipped = err.Error()
 		return nil
@@ -139,6 +141,20 @@ func (r *round) begin(ctx context.Context, i *Injected) error {
 	}
 	r.busy[f.target()] = lasts
 	return nil
+}
+
+// resolve returns the id of the node of an event. All events of one fault of the network affect the same node, even if the
+// first one has moved its role.
+func (r *round) resolve(ctx context.Context, e Event) (id string, err error) {
+	if e.Fault.Peer != "" {
+		e.At, e.Fault.Peer = 0, ""
+	}
+	if id = r.resolved[e]; id == "" {
+		if id, err = Resolve(ctx, r.cluster.Access(), e.Fault.Node); err == nil {
+			r.resolved[e] = id
+		}
+	}
+	return id, err
 }
 
 func (r *round) end(ctx context.Context, i *Injected) error {

@@ -139,7 +139,7 @@ func (a *app) chaos(ctx context.Context, o chaosOptions) error {
 	if test.Load {
 		test.Schedule.Roles = chaos.LoadRoles
 	}
-	report, broken, exit := a.chaosTest(ctx, test, o)
+	report, broken, exit := a.chaosTest(ctx, test, o, slices.Concat(a.environ, faults.Variables()))
 	if ctx.Err() != nil {
 		broken = errors.Join(errors.New("interrupted before the last checks; the outcome is unknown"), broken)
 		exit = cmp.Or(exit, exitUnavailable)
@@ -164,13 +164,13 @@ func (a *app) chaos(ctx context.Context, o chaosOptions) error {
 
 // chaosTest runs the test, and the user's command if there is one. broken contains the broken guarantees. exit is the
 // exit code of the command.
-func (a *app) chaosTest(ctx context.Context, test chaos.Test, o chaosOptions) (report chaos.Report, broken error, exit int) {
+func (a *app) chaosTest(ctx context.Context, test chaos.Test, o chaosOptions, environ []string) (report chaos.Report, broken error, exit int) {
 	if len(o.command) == 0 {
 		report, broken = test.Run(ctx)
 		return report, broken, exitDone
 	}
 	access := test.Cluster.Access()
-	cmd := dev.Command(ctx, o.command, a.environ, access.Kafka, access.Controllers)
+	cmd := dev.Command(ctx, o.command, environ, access.Kafka, access.Controllers)
 	cmd.Stdout, cmd.Stderr = a.stdout, a.stderr
 	if a.json() {
 		cmd.Stdout = a.stderr // stdout contains only the report

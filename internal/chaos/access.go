@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -27,9 +28,13 @@ func (a Access) Client(opts ...kgo.Opt) (*kgo.Client, error) {
 }
 
 func (a Access) options(opts []kgo.Opt) []kgo.Opt {
+	network := a.TLS.Network(a.Network, certs.AnyHost)
+	if a.SASL != nil {
+		opts = append([]kgo.Opt{kgo.SASL(a.SASL)}, opts...)
+	}
 	return append([]kgo.Opt{
 		kgo.SeedBrokers(a.Kafka...),
-		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return a.Network.Dial(ctx, address) }),
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) }),
 		kgo.DisableClientMetrics(),
 		kgo.MetadataMinAge(metadataAge),
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }),
@@ -38,7 +43,7 @@ func (a Access) options(opts []kgo.Opt) []kgo.Opt {
 
 // controllers returns a client for the active controller.
 func (a Access) controllers() (*client.Client, error) {
-	return client.New(client.Config{Network: a.Network, Controllers: a.Controllers, ClusterID: a.ClusterID})
+	return client.New(client.Config{Network: a.Network, Controllers: a.Controllers, ClusterID: a.ClusterID, TLS: a.TLS})
 }
 
 // pace waits until a client may take its next step. It returns false if ctx has ended.

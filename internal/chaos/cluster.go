@@ -3,7 +3,10 @@ package chaos
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/sasl"
+
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // Cluster is a cluster in which faults can be injected. Its methods may be called from any goroutine.
@@ -23,6 +26,10 @@ type Access struct {
 	// controllers.
 	Kafka, Controllers []string
 	Network            env.Network
+	// TLS has the certificate of a super user, and SASL its login for Kafka requests. ObserverTLS has the certificate of
+	// the broker [ObserverID]. All three are nil for a cluster without security.
+	TLS, ObserverTLS *certs.Store
+	SASL             sasl.Mechanism
 	// Pace blocks until a client may take its next step, or until ctx ends. If it is nil, clients do not wait.
 	Pace func(ctx context.Context)
 

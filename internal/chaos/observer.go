@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/chaos/invariant"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
@@ -25,8 +26,8 @@ const streamSilence = time.Second
 // derivedEvery is the number of records after which the observer also checks [invariant.Derived].
 const derivedEvery = 32
 
-// observerID is the broker id that an observer uses. An observer never registers as a broker.
-const observerID = 1 << 20
+// ObserverID is the broker id that an observer uses. An observer never registers as a broker.
+const ObserverID = 1 << 20
 
 // Observer receives the metadata log like a broker. It checks the conditions of package invariant after each record, and
 // records the changes of leaders, ISRs and brokers.
@@ -122,7 +123,7 @@ func (o *Observer) run(ctx context.Context) {
 func (o *Observer) follow(ctx context.Context, address string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	conn, err := grpc.NewClient(client.Target(address), client.DialOptions(o.access.Network)...)
+	conn, err := grpc.NewClient(client.Target(address), client.DialOptions(o.access.ObserverTLS.Network(o.access.Network, certs.AnyController))...)
 	if err != nil {
 		return
 	}
@@ -133,7 +134,7 @@ func (o *Observer) follow(ctx context.Context, address string) {
 	silence := time.AfterFunc(streamSilence, cancel)
 	defer silence.Stop()
 	stream, err := controllerpb.NewMetadataStreamClient(conn).Follow(ctx, &controllerpb.FollowRequest{
-		ClusterId: o.access.ClusterID, BrokerId: observerID, MetadataOffset: int64(at.Offset()), Chain: uint64(at.Chain()),
+		ClusterId: o.access.ClusterID, BrokerId: ObserverID, MetadataOffset: int64(at.Offset()), Chain: uint64(at.Chain()),
 	})
 	if err != nil {
 		return

@@ -43,7 +43,7 @@ func setting(t *testing.T, name string, otherwise uint64) uint64 {
 }
 
 // TestChaos injects rounds of random faults while clients check the guarantees of the cluster. ROUNDS= sets the number of
-// rounds, and FAULTS= the kinds of faults.
+// rounds, and FAULTS= the kinds of faults. With SECURE=1, the cluster uses TLS and SCRAM, and its CA is replaced meanwhile.
 func TestChaos(t *testing.T) {
 	rounds := setting(t, "ROUNDS", 1)
 	if rounds == 0 {
@@ -57,8 +57,9 @@ func TestChaos(t *testing.T) {
 	if len(kinds) == 0 {
 		kinds = chaos.ProcessKinds
 	}
-	t.Logf("run this schedule again: make chaos ROUNDS=%d KILLS=0 SEED=%d FAULTS='%s'", rounds, seed, os.Getenv("FAULTS"))
-	c := cluster.Start(t, cluster.Options{Set: profile, Faults: true})
+	secure := setting(t, "SECURE", 0)
+	t.Logf("run this schedule again: make chaos ROUNDS=%d KILLS=0 SEED=%d SECURE=%d FAULTS='%s'", rounds, seed, secure, os.Getenv("FAULTS"))
+	c := cluster.Start(t, cluster.Options{Set: profile, Faults: true, Secure: secure != 0})
 	faults, err := dev.Connect(env.OS(""), c.Controllers)
 	if err != nil {
 		t.Fatal(err)
@@ -67,11 +68,16 @@ func TestChaos(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	stopRotation := func() {}
+	if secure != 0 {
+		stopRotation = rotateCAs(t, c)
+	}
 	report, err := chaos.Test{
 		Cluster: faults, Usage: faults.Usage, Rounds: int(rounds),
 		Schedule: chaos.Schedule{Seed: seed, Nodes: nodes, Kinds: kinds, Roles: chaos.LoadRoles, ReplacesControllers: true},
 		Load:     true, RecoveryMax: recoveryMax, Progress: func(r chaos.RoundReport) { _, _ = r.WriteTo(t.Output()) },
 	}.Run(t.Context())
+	stopRotation()
 	t.Logf("\n%v", report)
 	for _, r := range report.Rounds {
 		// Only `make chaos` sets ROUNDS. `make test` must pass on a busy machine, so it checks no times.

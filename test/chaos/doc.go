@@ -9,6 +9,7 @@
 // # Usage
 //
 //	make chaos ROUNDS=20
+//	make chaos SECURE=1    # with TLS, while certificates and CAs are replaced
 //	make chaos ROUNDS=1 SEED=4711 FAULTS='kill cut'    # repeats the faults of an earlier run
 //
 // # Guarantees

@@ -44,7 +44,7 @@ func (s *supervisor) writeClientFiles(user string) (inspect.Login, error) {
 	password := string(login.Password.Reveal())
 	common := []string{"bootstrap.servers=" + strings.Join(s.cluster.Kafka, ","), "security.protocol=" + secureProtocol, "sasl.mechanism=" + secureMechanism.String()}
 	var exports []string
-	for _, v := range s.variables(login) {
+	for _, v := range variables(s.dir, s.cluster, login) {
 		name, value, _ := strings.Cut(v, "=")
 		exports = append(exports, "export "+name+"="+shellWord(value))
 	}
@@ -63,13 +63,13 @@ func (s *supervisor) writeClientFiles(user string) (inspect.Login, error) {
 }
 
 // variables returns the environment with which programs use the secure cluster as a user, as NAME=value.
-func (s *supervisor) variables(login inspect.Login) []string {
-	c, dir := CredentialsOf(s.dir, login.User), userDir(s.dir, login.User)
+func variables(clusterDir string, cluster *Cluster, login inspect.Login) []string {
+	c, dir := CredentialsOf(clusterDir, login.User), userDir(clusterDir, login.User)
 	return []string{
-		controllersVariable + "=" + strings.Join(s.cluster.Controllers, ","),
+		controllersVariable + "=" + strings.Join(cluster.Controllers, ","),
 		CAVariable + "=" + c.CA, CertificateVariable + "=" + c.Certificate, KeyVariable + "=" + c.Key,
 		UserVariable + "=" + c.User, PasswordFileVariable + "=" + c.PasswordFile,
-		kafkaVariable + "=" + strings.Join(s.cluster.Kafka, ","),
+		kafkaVariable + "=" + strings.Join(cluster.Kafka, ","),
 		"KAFKA_SECURITY_PROTOCOL=" + secureProtocol, "KAFKA_SSL_CA_LOCATION=" + c.CA, "KAFKA_SASL_MECHANISM=" + secureMechanism.String(),
 		"KAFKA_SASL_USERNAME=" + c.User, "KAFKA_SASL_PASSWORD=" + string(login.Password.Reveal()),
 		"KAFKA_CLIENT_PROPERTIES=" + filepath.Join(dir, javaFile), "KCAT_CONFIG=" + filepath.Join(dir, librdkafkaFile),

@@ -90,7 +90,7 @@ func descendants(root int) []int {
 func (s *supervisor) runCommand(ctx context.Context) error {
 	cmd := Command(ctx, s.options.Command, s.options.Environ, s.cluster.Kafka, s.cluster.Controllers)
 	if s.cluster.Secure {
-		cmd.Env = append(cmd.Env, s.variables(s.logins[Admin])...)
+		cmd.Env = append(cmd.Env, variables(s.dir, s.cluster, s.logins[Admin])...)
 	}
 	cmd.Stdout, cmd.Stderr = s.options.Stdout, s.options.Stderr
 	watched, ended := context.WithCancel(context.WithoutCancel(ctx))

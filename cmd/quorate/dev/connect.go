@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/quorate/quorate/cmd/quorate/inspect"
 	"github.com/quorate/quorate/cmd/quorate/node"
 	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/internal/env"
@@ -18,7 +19,8 @@ import (
 // Faults injects faults into a cluster of `quorate dev --faults`. It implements [chaos.Cluster].
 type Faults struct {
 	endpoint endpoint
-	network  env.Network
+	access   chaos.Access
+	login    inspect.Login
 	client   *http.Client
 }
 
@@ -36,12 +38,15 @@ func Connect(e *env.Env, controllers []string) (*Faults, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		f := &Faults{network: e.Network}
+		f := &Faults{}
 		if err == nil {
 			err = json.Unmarshal(data, &f.endpoint)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+		if f.access, f.login, err = f.endpoint.access(e); err != nil {
+			return nil, err
 		}
 		f.client = &http.Client{Transport: &http.Transport{
 			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return e.Network.Dial(ctx, address) },
@@ -58,9 +63,15 @@ func noFaults(controllers []string) error {
 }
 
 // Access implements [chaos.Cluster].
-func (f *Faults) Access() chaos.Access {
-	e := f.endpoint
-	return chaos.Access{ClusterID: e.ClusterID, Kafka: e.Kafka, Controllers: e.Controllers, Network: f.network}
+func (f *Faults) Access() chaos.Access { return f.access }
+
+// Variables returns the environment variables with which a program logs in to a secure cluster as [Admin]. It returns none
+// for other clusters.
+func (f *Faults) Variables() []string {
+	if f.endpoint.SecureDir == "" {
+		return nil
+	}
+	return variables(f.endpoint.SecureDir, &Cluster{Kafka: f.access.Kafka, Controllers: f.access.Controllers}, f.login)
 }
 
 // Nodes implements [chaos.Cluster].

@@ -40,6 +40,8 @@ type endpoint struct {
 	ClusterID   string   `json:"clusterId"`
 	Kafka       []string `json:"kafka"`
 	Controllers []string `json:"controllers"`
+	// SecureDir is the directory of the cluster if it is secure. It contains the credentials.
+	SecureDir string `json:"secureDir,omitempty"`
 }
 
 // endpointFile returns the path of the file with the endpoint of a cluster. controller is the address of the cluster's
@@ -66,6 +68,12 @@ func (s *supervisor) serveFaults(listener net.Listener) (stop func(), err error)
 	e := endpoint{
 		Address: s.faultAddress, Token: s.faultToken,
 		ClusterID: s.cluster.ClusterID, Kafka: s.cluster.Kafka, Controllers: s.cluster.Controllers,
+	}
+	if s.cluster.Secure {
+		e.SecureDir = s.dir
+	}
+	if s.access, _, err = e.access(s.env); err != nil {
+		return nil, err
 	}
 	file, err := endpointFile(e.Controllers[0])
 	if err == nil {

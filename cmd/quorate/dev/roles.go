@@ -62,9 +62,7 @@ func (s *supervisor) resolve(ctx context.Context, f chaos.Fault) (chaos.Fault, e
 func (s *supervisor) nodeWithRole(ctx context.Context, name string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, roleWait)
 	defer cancel()
-	id, err := chaos.Resolve(ctx, chaos.Access{
-		ClusterID: s.cluster.ClusterID, Kafka: s.cluster.Kafka, Controllers: s.cluster.Controllers, Network: s.env.Network,
-	}, name)
+	id, err := chaos.Resolve(ctx, s.access, name)
 	if err != nil {
 		return "", explainRole(name, err)
 	}

@@ -44,6 +44,8 @@ type supervisor struct {
 	// faultAddress is the address for requests of quorate fault, and faultToken authorizes them. Both are empty without
 	// the option Faults.
 	faultAddress, faultToken string
+	// access is used to find the nodes that faults name by their roles.
+	access chaos.Access
 
 	// mu protects the following fields after the start, because requests for faults use them too.
 	mu        sync.Mutex
@@ -133,7 +135,7 @@ func (s *supervisor) open() (err error) {
 	if err := prepare(s.env, s.options, s.cluster, s.dir); err != nil {
 		return err
 	}
-	s.client, err = client.New(client.Config{Network: s.env.Network, Controllers: s.cluster.Controllers, ClusterID: s.cluster.ClusterID, TLS: s.tls})
+	s.client, err = client.New(client.Config{Network: reloading{s.env.Network, s.tls}, Controllers: s.cluster.Controllers, ClusterID: s.cluster.ClusterID, TLS: s.tls})
 	return err
 }
 

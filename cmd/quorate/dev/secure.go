@@ -60,6 +60,9 @@ func (s *supervisor) prepareSecurity() (err error) {
 	for _, n := range s.cluster.Nodes {
 		requests = append(requests, certs.Request{Node: n.identity(), ClusterID: s.cluster.ClusterID, Hosts: hosts, Now: now})
 	}
+	if s.options.Faults {
+		requests = append(requests, certs.Request{Node: observerNode, ClusterID: s.cluster.ClusterID, Now: now})
+	}
 	s.logins = map[string]inspect.Login{}
 	for _, user := range []string{Admin, Alice} {
 		requests = append(requests, certs.Request{Name: user, Now: now})

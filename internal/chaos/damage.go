@@ -10,7 +10,7 @@ import (
 )
 
 // repairPoll is the time between two checks whether a node needs a repair.
-const repairPoll = 3 * time.Second
+const repairPoll = 500 * time.Millisecond
 
 // Patterns of the files that a schedule damages. The first one in each list is the log, which gets half of the faults.
 var (
@@ -34,18 +34,22 @@ func (s Schedule) drawFiles(draw *rand.Rand, node string) string {
 
 // awaitRecovery waits until the cluster has recovered. Meanwhile it repairs the nodes that a fault has ended.
 func (r *round) awaitRecovery(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	recovered := make(chan error, 1)
+	go func() { recovered <- AwaitRecovery(ctx, r.cluster) }()
 	for len(r.repairs) > 0 {
-		if err := r.repair(ctx); err != nil {
+		select {
+		case err := <-recovered:
 			return err
+		case <-time.After(repairPoll):
 		}
-		attempt, cancel := context.WithTimeout(ctx, repairPoll)
-		err := AwaitRecovery(attempt, r.cluster)
-		cancel()
-		if err == nil || ctx.Err() != nil {
-			return err
+		if err := r.repair(ctx); err != nil {
+			cancel()
+			return errors.Join(err, <-recovered)
 		}
 	}
-	return AwaitRecovery(ctx, r.cluster)
+	return <-recovered
 }
 
 // repair does what an operator would do for the nodes in r.repairs that have ended. It repairs each node only once.

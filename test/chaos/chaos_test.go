@@ -78,6 +78,7 @@ func TestChaos(t *testing.T) {
 		Load:     true, RecoveryMax: recoveryMax, Progress: func(r chaos.RoundReport) { _, _ = r.WriteTo(t.Output()) },
 	}.Run(t.Context())
 	stopRotation()
+	noPanics(t, c)
 	t.Logf("\n%v", report)
 	for _, r := range report.Rounds {
 		// Only `make chaos` sets ROUNDS. `make test` must pass on a busy machine, so it checks no times.
@@ -97,5 +98,15 @@ func TestChaos(t *testing.T) {
 	})
 	if rounds >= 5 && taken == 0 || damaged != 0 && !onPurpose {
 		t.Errorf("%v snapshots were taken and %v are damaged", taken, damaged)
+	}
+}
+
+// noPanics fails the test if a node has logged a panic. A node continues after a panic in a request.
+func noPanics(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	for _, n := range c.Nodes {
+		if _, text, found := strings.Cut(c.LogOf(t, n.ID), "panic: "); found {
+			t.Errorf("node %d: panic: %.2000s", n.ID, text)
+		}
 	}
 }

@@ -36,6 +36,7 @@ func TestRandomKills(t *testing.T) {
 	w.Stop(t)
 	c.VerifyReplicas(t, topic, w.Acks(), nil)
 	observer.Check(t)
+	noPanics(t, c)
 	c.SameDumps(t)
 	t.Logf("%d kills; observed %s", kills, observer)
 }

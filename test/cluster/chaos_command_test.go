@@ -12,7 +12,9 @@ import (
 // the credentials of a secure cluster by itself.
 func TestChaosCommand(t *testing.T) {
 	t.Parallel()
-	c := cluster.Start(t, cluster.Options{Faults: true, Secure: true, Set: []string{"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500"}})
+	c := cluster.Start(t, cluster.Options{Faults: true, Secure: true, Set: []string{
+		"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500", "offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2",
+	}})
 	out, errs, code := cluster.Run(t, "chaos", "--cluster", c.Dir, "--seed", "5", "--for", "1ms", "--faults", "restart", "-o", "json")
 	var report struct {
 		Command      string

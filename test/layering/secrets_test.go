@@ -18,6 +18,7 @@ var mayReveal = map[string]string{
 	"broker/sasl/scram.go":               "sends the salt and signs the response",
 	"cmd/quorate/user_create.go":         "prints a generated password once",
 	"cmd/quorate/inspect/kafka.go":       "logs in to brokers",
+	"cmd/quorate/dev/access.go":          "passes the password to the Kafka client",
 	"cmd/quorate/dev/client_files.go":    "writes the files for clients",
 }
 

@@ -9,11 +9,17 @@ import (
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
+// checkACLsEnforced returns SECURITY_DISABLED if this broker enforces no ACLs, as Kafka does. Otherwise a tool would
+// report an ACL that protects nothing.
+func (s *Server) checkACLsEnforced() error {
+	if s.cfg.Authorizer != nil {
+		return nil
+	}
+	return &wireError{code: kerr.SecurityDisabled, text: "No Authorizer is configured: set super.users on all nodes to enforce ACLs"}
+}
+
 // describeACLs returns the ACLs that a filter selects in this broker's image, grouped by resource pattern. An invalid
 // filter gets INVALID_REQUEST.
-//
-// The three APIs for ACLs also work while the broker enforces none, so that an operator can prepare them. Kafka answers
-// SECURITY_DISABLED then.
 func (s *Server) describeACLs(r *request) {
 	req := r.body.(*kmsg.DescribeACLsRequest)
 	filter := acl.Filter{
@@ -22,6 +28,10 @@ func (s *Server) describeACLs(r *request) {
 	}
 	r.replyBy(func() kmsg.Response {
 		resp := response[*kmsg.DescribeACLsResponse](r)
+		if err := s.checkACLsEnforced(); err != nil {
+			resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
+			return resp
+		}
 		if err := filter.Check(); err != nil {
 			resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, messageOf(err)
 			return resp
@@ -53,14 +63,19 @@ func (s *Server) createACLs(r *request) {
 			Principal: c.Principal, Host: c.Host, Operation: acl.Operation(c.Operation), Permission: acl.Permission(c.PermissionType),
 		}))
 	}
-	forwardSecurity(s, r, ask, s.backend.Admin.CreateAcls, func(results []*controllerpb.ItemResult, failure error) {
+	reply := func(results []*controllerpb.ItemResult, failure error) {
 		resp := response[*kmsg.CreateACLsResponse](r)
 		for i := range ask.Acls {
 			err := itemResult(i, results, failure)
 			resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: codeOf(err), ErrorMessage: messageOf(err)})
 		}
 		r.reply(resp)
-	})
+	}
+	if err := s.checkACLsEnforced(); err != nil {
+		reply(nil, err)
+		return
+	}
+	forwardSecurity(s, r, ask, s.backend.Admin.CreateAcls, reply)
 }
 
 // deleteACLs forwards filters to the active controller, and returns the ACLs that it has removed for each filter (see
@@ -73,7 +88,7 @@ func (s *Server) deleteACLs(r *request) {
 			Principal: f.Principal, Host: f.Host, Operation: acl.Operation(f.Operation), Permission: acl.Permission(f.PermissionType),
 		}))
 	}
-	forwardSecurity(s, r, ask, s.backend.Admin.DeleteAcls, func(results []*controllerpb.DeleteAclsResult, failure error) {
+	reply := func(results []*controllerpb.DeleteAclsResult, failure error) {
 		resp := response[*kmsg.DeleteACLsResponse](r)
 		for i := range ask.Filters {
 			err := itemResult(i, results, failure)
@@ -89,5 +104,10 @@ func (s *Server) deleteACLs(r *request) {
 			}
 		}
 		r.reply(resp)
-	})
+	}
+	if err := s.checkACLsEnforced(); err != nil {
+		reply(nil, err)
+		return
+	}
+	forwardSecurity(s, r, ask, s.backend.Admin.DeleteAcls, reply)
 }

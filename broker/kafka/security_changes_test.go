@@ -13,6 +13,8 @@ import (
 	"github.com/quorate/quorate/broker/kafka"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/security"
+	"github.com/quorate/quorate/internal/security/acl"
 	"github.com/quorate/quorate/internal/security/acl/acltest"
 	"github.com/quorate/quorate/internal/security/certs"
 )
@@ -56,8 +58,23 @@ func userCode(r kmsg.AlterUserSCRAMCredentialsResponseResult) []any {
 	return []any{r.User, r.ErrorCode}
 }
 
+// anonymousSuperUser turns on ACLs, and permits everything to clients without a login.
+func anonymousSuperUser(c *kafka.Config) {
+	c.Authorizer = security.NewAuthorizer(acl.Policy{SuperUsers: []string{security.Anonymous}}, nil)
+}
+
+func TestACLRequestsNeedAnAuthorizer(t *testing.T) {
+	w := start(t).dial()
+	codes := []int16{
+		do[*kmsg.CreateACLsResponse](w, createACLs("deny all topic *")).Results[0].ErrorCode,
+		do[*kmsg.DescribeACLsResponse](w, &kmsg.DescribeACLsRequest{Version: 3}).ErrorCode,
+		do[*kmsg.DeleteACLsResponse](w, &kmsg.DeleteACLsRequest{Version: 3, Filters: make([]kmsg.DeleteACLsRequestFilter, 1)}).Results[0].ErrorCode,
+	}
+	wantItems(t, codes, "54; 54; 54", func(code int16) []any { return []any{code} })
+}
+
 func TestACLsOverKafka(t *testing.T) {
-	r := start(t)
+	r := start(t, anonymousSuperUser)
 	w := r.dial()
 	create := createACLs("allow read topic x; allow read topic orders; deny write topic o* from=10.0.0.1; allow all topic orders for=User:bob; allow read group g")
 	create.Creations[0].ResourcePatternType = kmsg.ACLResourcePatternTypeMatch
@@ -109,7 +126,7 @@ func TestACLChangeWaitsForEveryBroker(t *testing.T) {
 			w.nc.SetDeadline(time.Time{})
 			_, resp := w.answer()
 			wantItems(t, resp.(*kmsg.CreateACLsResponse).Results, want, creationCode)
-		})
+		}, anonymousSuperUser)
 	}
 }
 

@@ -52,7 +52,7 @@ func (s *supervisor) prepareSecurity() (err error) {
 		hosts = append(slices.Clone(hosts), advertised.host)
 	}
 	// With the constraints, a browser that trusts this CA accepts it for no other site.
-	request := certs.AuthorityRequest{Name: "quorate dev " + s.cluster.ClusterID, Now: now, ClusterID: s.cluster.ClusterID, LoopbackOnly: len(hosts) == len(loopbackHosts)}
+	request := certs.AuthorityRequest{Name: "quorate dev " + s.cluster.ClusterID, Now: now, LoopbackOnly: len(hosts) == len(loopbackHosts)}
 	if _, err := ca.Init(s.env.FS, request); err != nil {
 		return node.DirectoryErrorf("cannot create the CA: %v", err)
 	}

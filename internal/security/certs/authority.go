@@ -58,8 +58,6 @@ type AuthorityRequest struct {
 	Now  time.Time
 	// LoopbackOnly restricts the hosts in the CA's certificates to localhost and loopback addresses.
 	LoopbackOnly bool
-	// ClusterID, if it is set, restricts the node names in the CA's certificates to one cluster.
-	ClusterID string
 }
 
 // NewAuthority creates a CA with a P-256 key that is valid for 10 years.
@@ -68,13 +66,10 @@ func NewAuthority(r AuthorityRequest) (*Authority, error) {
 		Subject: pkix.Name{CommonName: r.Name}, NotBefore: r.Now.Add(-clockSkewMax), NotAfter: r.Now.Add(authorityLifetime),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
-	// The constraints are not marked as critical, because Java cannot parse every cluster id as a host name.
+	// Node names have no constraint, because rustls then rejects every certificate with a URI. Nodes check the cluster id.
 	if r.LoopbackOnly {
 		template.PermittedDNSDomains = []string{"localhost"}
 		template.PermittedIPRanges = []*net.IPNet{{IP: net.IP{127, 0, 0, 0}, Mask: net.CIDRMask(8, 32)}, {IP: net.IPv6loopback, Mask: net.CIDRMask(128, 128)}}
-	}
-	if r.ClusterID != "" {
-		template.PermittedURIDomains = []string{r.ClusterID}
 	}
 	pair, err := newPair(template, nil)
 	if err != nil {

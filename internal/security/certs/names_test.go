@@ -101,10 +101,13 @@ func FuzzPrincipal(f *testing.F) {
 }
 
 func TestAuthorityKeepsItsConstraints(t *testing.T) {
-	created := must(certs.NewAuthority(certs.AuthorityRequest{Name: "ca", Now: time.Now(), LoopbackOnly: true, ClusterID: cluster}))
+	created := must(certs.NewAuthority(certs.AuthorityRequest{Name: "ca", Now: time.Now(), LoopbackOnly: true}))
 	ca := must(certs.ParseAuthority(created.CertificatePEM(), created.KeyPEM()))
+	if uris := ca.Certificate.PermittedURIDomains; len(uris) > 0 {
+		t.Errorf("the CA restricts URIs to %v, which rustls does not support", uris)
+	}
 	for _, c := range []struct{ cluster, hosts, want string }{
-		{cluster, "localhost 127.0.0.2 ::1", ""}, {"other", "", "not permitted"}, {cluster, "example.com", "not permitted"}, {cluster, "192.0.2.1", "not permitted"},
+		{cluster, "localhost 127.0.0.2 ::1", ""}, {cluster, "example.com", "not permitted"}, {cluster, "192.0.2.1", "not permitted"},
 	} {
 		_, err := ca.Issue(certs.Request{ClusterID: c.cluster, Node: security.Node{Broker: true}, Hosts: strings.Fields(c.hosts), Now: time.Now()})
 		wantError(t, c.cluster+" "+c.hosts, err, c.want)

@@ -93,7 +93,7 @@ func (s *supervisor) notUnfenced(ctx context.Context) string {
 	defer cancel()
 	resp, err := controllerpb.NewReaderApiClient(s.client).ListBrokers(ctx, &controllerpb.ListBrokersRequest{})
 	if err != nil {
-		return "no active controller yet"
+		return "cannot list the brokers: " + err.Error()
 	}
 	var unfenced, missing []int
 	for _, b := range resp.GetBrokers() {

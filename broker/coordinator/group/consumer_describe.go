@@ -21,7 +21,7 @@ func (s *State) describeConsumerGroups(req *kmsg.ConsumerGroupDescribeRequest) k
 			}
 		} else {
 			out.State, out.ErrorCode = "Dead", kerr.GroupIDNotFound.Code
-			out.ErrorMessage = kmsg.StringPtr("group " + id + " does not use the consumer protocol on this coordinator")
+			out.ErrorMessage = kmsg.StringPtr("group " + id + " does not exist, or does not use the consumer protocol")
 		}
 		resp.Groups = append(resp.Groups, out)
 	}

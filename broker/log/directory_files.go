@@ -40,16 +40,15 @@ func writePartitionMetadata(f env.FS, dir string, id image.TopicID) error {
 	return storage("write", path, err)
 }
 
-// readPartitionMetadata reads the topic id from the directory of a log. ok is false if the directory has no valid topic
-// id.
-func readPartitionMetadata(f env.FS, dir string) (id image.TopicID, ok bool, err error) {
+// readPartitionMetadata reads the topic id from the directory of a log. The id is zero if the file is missing or damaged.
+func readPartitionMetadata(f env.FS, dir string) (id image.TopicID, err error) {
 	path := filepath.Join(dir, partitionMetadataFile)
 	data, err := env.ReadFile(f, path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return id, false, nil
+		return id, nil
 	}
 	if err != nil {
-		return id, false, storage("read", path, err)
+		return id, storage("read", path, err)
 	}
 	version := ""
 	for line := range strings.Lines(string(data)) {
@@ -61,7 +60,10 @@ func readPartitionMetadata(f env.FS, dir string) (id image.TopicID, ok bool, err
 			id, err = image.ParseUUID(value)
 		}
 	}
-	return id, err == nil && version == "0" && !id.IsZero(), nil
+	if err != nil || version != "0" {
+		return image.TopicID{}, nil
+	}
+	return id, nil
 }
 
 // Stop describes how the last process that used the log directory ended.

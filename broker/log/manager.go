@@ -217,14 +217,14 @@ func (m *Manager) openDir(r Replica, config LogConfig) (*Log, Recovered, error) 
 // If the directory has neither records nor a topic id, an earlier process stopped before it had written the id.
 // identify then writes the id, and existed is false.
 func (m *Manager) identify(r Replica, dir string) (existed bool, err error) {
-	id, ok, err := readPartitionMetadata(m.env.FS, dir)
+	id, err := readPartitionMetadata(m.env.FS, dir)
 	if err != nil {
 		return false, err
 	}
-	if ok && id != r.TopicID {
+	if !id.IsZero() && id != r.TopicID {
 		return false, inconsistent(r, id)
 	}
-	if ok {
+	if !id.IsZero() {
 		return true, nil
 	}
 	held, err := holdsRecords(m.env.FS, dir)

@@ -355,3 +355,19 @@ func TestRecoveryKeepsNoChangedBatch(t *testing.T) {
 		}
 	}
 }
+
+// Whichever byte of partition.metadata is changed, the directory has no topic id. So the broker renames it and copies the
+// log again, instead of keeping a log that it cannot open.
+func TestDamagedPartitionMetadataHasNoTopicID(t *testing.T) {
+	r := written(t)
+	r.start()
+	name := dataDir + "/foo-0/partition.metadata"
+	original := r.read(name)
+	for at := range len(original) {
+		r.change(name, func([]byte) []byte { p := []byte(original); p[at] ^= 0xff; return p })
+		list, err := r.Scan()
+		if err != nil || len(list) != 1 || !list[0].TopicID.IsZero() || list[0].Empty {
+			t.Errorf("byte %d: %+v, %v", at, list, err)
+		}
+	}
+}

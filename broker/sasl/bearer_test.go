@@ -105,6 +105,33 @@ func TestKeyRotation(t *testing.T) {
 	})
 }
 
+// slowTransport answers after one second, unless the request is canceled.
+type slowTransport struct{ http.RoundTripper }
+
+func (s slowTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !env.Sleep(r.Context(), time.Second) {
+		return nil, r.Context().Err()
+	}
+	return s.RoundTripper.RoundTrip(r)
+}
+
+func TestPeerCannotCancelRefresh(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := sasltest.NewProvider(t)
+		cfg := p.Config()
+		cfg.Transport = slowTransport{p}
+		a := must(open(cfg))
+		p.Publish(t, jose.JSONWebKey{KeyID: "second", Key: p.Key.Public()})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		e, _ := a.Begin(sasl.OAuthBearer)
+		e.Step(ctx, nil, sasltest.Bearer("", sasltest.Sign(t, jose.EdDSA, "unknown", p.Key, sasltest.Claims("eve", time.Hour))))
+		if present(a, p.Token(t, sasltest.Claims("eve", time.Hour))) != nil {
+			t.Error("the removed key is still valid")
+		}
+	})
+}
+
 func TestProviderOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := sasltest.NewProvider(t)

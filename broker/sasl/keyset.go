@@ -129,7 +129,8 @@ func (s *keySet) refresh(ctx context.Context) {
 		return
 	}
 	s.attempted = s.env.Now()
-	if err := s.fetch(ctx); err != nil {
+	// Only fetchTimeMax ends the fetch. Otherwise any peer could waste each attempt with a connection that is about to end.
+	if err := s.fetch(context.WithoutCancel(ctx)); err != nil {
 		s.log.Warn("the key set for OAUTHBEARER was not refreshed", "url", s.url.String(), "error", err,
 			"knownKeysValidUntil", s.current.Load().at.Add(keySetAgeMax))
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/broker/coordinator/assignor"
+	"github.com/quorate/quorate/broker/coordinator/machine"
 	"github.com/quorate/quorate/fsm/image"
 )
 
@@ -60,7 +61,7 @@ func (d *draft) resolveRegexes(group string) {
 		}
 	}
 	for _, regex := range slices.Sorted(maps.Keys(used)) {
-		compiled, err := compileRegex(regex)
+		compiled, err := machine.CompileRegex(regex)
 		if err != nil {
 			continue // written by a version with other rules: it matches no topic
 		}

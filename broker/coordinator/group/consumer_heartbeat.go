@@ -2,7 +2,6 @@ package group
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -111,19 +110,11 @@ func checkHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) *refusal {
 		}
 	}
 	if req.SubscribedTopicRegex != nil {
-		if _, err := compileRegex(*req.SubscribedTopicRegex); err != nil {
+		if _, err := machine.CompileRegex(*req.SubscribedTopicRegex); err != nil {
 			return refuse(kerr.InvalidRegularExpression, "the subscription: %v", err)
 		}
 	}
 	return nil
-}
-
-// compileRegex returns a regular expression that must match a complete topic name.
-func compileRegex(s string) (*regexp.Regexp, error) {
-	if _, err := regexp.Compile(s); err != nil {
-		return nil, err // with the expression as the client wrote it
-	}
-	return regexp.Compile("^(?:" + s + ")$")
 }
 
 // heartbeat updates the member and the group, and fills in the response.

@@ -5,11 +5,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quorate/quorate/broker/coordinator/machine"
 	"github.com/quorate/quorate/fsm/image"
 )
+
+// protocolsMax limits the protocols of a JoinGroup request, because the time to compare them grows quadratically. Clients
+// send one for each of their assignors.
+const protocolsMax = 32
 
 // decision collects the output for one call, timer or event.
 type decision struct {
@@ -41,6 +46,12 @@ func (s *State) Handle(now time.Time, c machine.Call) machine.Output {
 		return machine.Output{Answers: []machine.Answer{{Call: c.ID, Response: resp}}}
 	}
 	d := &decision{State: s, now: now, bytesMax: c.BatchBytesMax, mayDescribe: c.MayDescribe}
+	if req, ok := c.Request.(*kmsg.JoinGroupRequest); ok && len(req.Protocols) > protocolsMax {
+		resp := req.ResponseKind().(*kmsg.JoinGroupResponse)
+		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code
+		d.answer(c.ID, resp)
+		return d.out
+	}
 	if d.classicRequest(c) {
 		return d.out
 	}

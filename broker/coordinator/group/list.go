@@ -11,8 +11,9 @@ import (
 // listGroups returns the groups that match the filters for state and type. An unknown state or type matches no group.
 func (s *State) listGroups(req *kmsg.ListGroupsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
+	hasState, hasType := matcher(req.StatesFilter), matcher(req.TypesFilter)
 	s.groups.Ascend(func(g group) bool {
-		if l := g.listing(s); matches(req.StatesFilter, l.state) && matches(req.TypesFilter, l.groupType) {
+		if l := g.listing(s); hasState(l.state) && hasType(l.groupType) {
 			out := kmsg.NewListGroupsResponseGroup()
 			out.Group, out.ProtocolType, out.GroupState, out.GroupType = g.groupID(), l.protocolType, l.state, l.groupType
 			resp.Groups = append(resp.Groups, out)
@@ -22,9 +23,16 @@ func (s *State) listGroups(req *kmsg.ListGroupsRequest) kmsg.Response {
 	return resp
 }
 
-// matches reports whether a filter contains a name, in any case. An empty filter matches every name.
-func matches(filter []string, name string) bool {
-	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(f, name) })
+// matcher returns a function that reports whether a filter contains a name, in any case. An empty filter matches every
+// name. The filter is searched only once for each name, because it can have 200,000 items.
+func matcher(filter []string) func(name string) bool {
+	results := map[string]bool{}
+	return func(name string) bool {
+		if _, ok := results[name]; !ok {
+			results[name] = len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(f, name) })
+		}
+		return results[name]
+	}
 }
 
 // describeGroups returns the state of classic groups. A group that does not exist, or uses the new protocol, has the

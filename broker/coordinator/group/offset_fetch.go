@@ -37,7 +37,8 @@ func (s *State) offsetFetch(req *kmsg.OffsetFetchRequest) kmsg.Response {
 	return resp
 }
 
-// fetchGroup returns the offsets of one group: those for the requested partitions, or all if g.Topics is nil.
+// fetchGroup returns the offsets of one group: those for the requested partitions, or all if g.Topics is nil. A repeated
+// partition is answered once, because its metadata can be 1,000 times larger than its number in the request.
 func (s *State) fetchGroup(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchResponseGroup {
 	resp := kmsg.NewOffsetFetchResponseGroup()
 	resp.Group = g.Group
@@ -61,12 +62,18 @@ func (s *State) fetchGroup(g *kmsg.OffsetFetchRequestGroup, req *kmsg.OffsetFetc
 		}
 		return resp
 	}
+	seen := map[offsetKey]bool{}
 	for _, t := range g.Topics {
 		found, err := s.topic(t.Topic, t.TopicID, req.Version >= 10)
 		topic := kmsg.NewOffsetFetchResponseGroupTopic()
 		topic.Topic, topic.TopicID = t.Topic, t.TopicID
 		for _, p := range t.Partitions {
-			part := s.fetchOffset(offsetKey{g.Group, found.name, p}, req.RequireStable)
+			key := offsetKey{g.Group, found.name, p}
+			if seen[key] {
+				continue
+			}
+			part := s.fetchOffset(key, req.RequireStable)
+			seen[key] = found.name != ""
 			if err == kerr.UnknownTopicID {
 				part.ErrorCode = err.Code
 			}

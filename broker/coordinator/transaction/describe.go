@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quorate/quorate/broker/coordinator/machine"
 )
 
 // Describe returns the state of a transactional id.
@@ -36,12 +38,17 @@ func List(now time.Time, r *kmsg.ListTransactionsRequest, states []*State) *kmsg
 	var pattern *regexp.Regexp
 	if r.TransactionalIDPattern != nil && *r.TransactionalIDPattern != "" {
 		var err error
-		if pattern, err = regexp.Compile("^(?:" + *r.TransactionalIDPattern + ")$"); err != nil {
+		if pattern, err = machine.CompileRegex(*r.TransactionalIDPattern); err != nil {
 			resp.ErrorCode = kerr.InvalidRegularExpression.Code
 			return resp
 		}
 	}
+	names, producers := map[string]bool{}, map[int64]bool{} // a filter can have 200,000 items
+	for _, id := range r.ProducerIDFilters {
+		producers[id] = true
+	}
 	for _, name := range r.StateFilters {
+		names[name] = true
 		if !slices.Contains(kmsg.TransactionStateStrings(), name) {
 			resp.UnknownStateFilters = append(resp.UnknownStateFilters, name)
 		}
@@ -50,8 +57,8 @@ func List(now time.Time, r *kmsg.ListTransactionsRequest, states []*State) *kmsg
 	for _, s := range states {
 		s.ids.Ascend(func(t *txn) bool {
 			running := t.State == kmsg.TransactionStateOngoing || t.preparing()
-			if (len(r.StateFilters) == 0 || slices.Contains(r.StateFilters, t.State.String())) &&
-				(len(r.ProducerIDFilters) == 0 || slices.Contains(r.ProducerIDFilters, t.ProducerID)) &&
+			if (len(names) == 0 || names[t.State.String()]) &&
+				(len(producers) == 0 || producers[t.ProducerID]) &&
 				(r.DurationFilterMillis < 0 || running && t.StartTimestamp < started) &&
 				(pattern == nil || pattern.MatchString(t.id)) {
 				item := kmsg.NewListTransactionsResponseTransactionState()

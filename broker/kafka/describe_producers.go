@@ -19,13 +19,15 @@ type ActiveProducer struct {
 
 // describeProducers returns the producers of each requested partition (KIP-664). With their open transactions, an
 // operator can find a transaction that stops consumers. Errors for a partition: UNKNOWN_TOPIC_OR_PARTITION,
-// NOT_LEADER_OR_FOLLOWER if this broker does not lead the partition, and KAFKA_STORAGE_ERROR.
+// NOT_LEADER_OR_FOLLOWER if this broker does not lead the partition, and KAFKA_STORAGE_ERROR. A repeated partition is
+// answered once, so that a small request cannot cause a very large response.
 func (s *Server) describeProducers(r *request) {
 	req := r.body.(*kmsg.DescribeProducersRequest)
 	r.replyBy(func() kmsg.Response {
 		im := s.backend.Metadata.Image()
 		resp := response[*kmsg.DescribeProducersResponse](r)
 		resp.Topics = make([]kmsg.DescribeProducersResponseTopic, 0, len(req.Topics))
+		seen := map[image.PartitionID]bool{}
 		for _, t := range req.Topics {
 			topic, terr := findTopic(im, false, t.Topic, image.TopicID{})
 			out := kmsg.NewDescribeProducersResponseTopic()
@@ -36,6 +38,11 @@ func (s *Server) describeProducers(r *request) {
 				part.Partition, part.ActiveProducers = index, []kmsg.DescribeProducersResponseTopicPartitionActiveProducer{}
 				err := terr
 				if err == nil {
+					id := image.PartitionID{Topic: topic.ID(), Partition: index}
+					if seen[id] {
+						continue
+					}
+					seen[id] = true
 					err = s.addProducers(&part, topic)
 				}
 				part.ErrorCode, part.ErrorMessage = codeOf(err), messageOf(err)

@@ -1,6 +1,7 @@
 package kafka_test
 
 import (
+	"encoding/binary"
 	"errors"
 	"runtime"
 	"strconv"
@@ -120,6 +121,24 @@ func TestDecodedRequestsShareMemory(t *testing.T) {
 	}, func(c *kafka.Config) { c.DecodedBytesMax = 16 << 20 })
 }
 
+// A short tag keeps the buffer of its request in memory, so bytes that the decoder skips count too.
+func TestPaddedRequestsShareMemory(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		r.b.CreateTopic("t", 1, 1)
+		req := fetchFrom(12, "t", 0, 0, 300_000)
+		req.UnknownTags.Set(99, []byte{1})
+		padded := append(frame(req, 1), make([]byte, 6<<20)...)
+		binary.BigEndian.PutUint32(padded, uint32(len(padded)-4))
+		for range 3 {
+			r.dial().write(padded)
+			time.Sleep(3 * time.Second)
+		}
+		if r.closes("stalled") == 0 {
+			t.Error("requests of 18 MiB are waiting, limit 16 MiB")
+		}
+	}, func(c *kafka.Config) { c.DecodedBytesMax = 16 << 20 })
+}
+
 // A Produce request that waits for followers does not keep its records in memory.
 func TestWaitingProduceFreesItsRecords(t *testing.T) {
 	r := start(t)
@@ -137,6 +156,7 @@ func TestWaitingProduceFreesItsRecords(t *testing.T) {
 		unknown := produceTo(9, -1, "unknown", 0, batch(-1, -1, -1, strings.Repeat("x", 1<<20)))
 		req.Topics = append(req.Topics, unknown.Topics...)
 	}
+	req.UnknownTags.Set(99, []byte{1})
 	b := frame(req, 1)
 	req = nil
 	w := r.dial()

@@ -58,7 +58,7 @@ func (s *Server) produce(r *request) {
 	for i := range req.Topics {
 		p.topic(&req.Topics[i])
 	}
-	req.Topics = nil // their records refer to the request buffer
+	req.Topics, req.UnknownTags = nil, kmsg.Tags{} // records and tags refer to the request buffer
 	switch {
 	case p.acks == acksNone && p.failed:
 		r.hangUp(reasonProduceFailed)

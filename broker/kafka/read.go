@@ -170,7 +170,12 @@ func (c *conn) decode(r *request, body []byte) (reason string) {
 			"decodedBytes", fmt.Sprintf("at least %d", n), "decodedBytesMax", limit)
 		return reasonSize
 	}
-	if n > firstBuffer {
+	// Tagged fields and byte slices keep the whole request buffer in memory. Only Produce removes these references.
+	kept := min(r.size, limit)
+	if r.entry.bulk {
+		kept = len(r.clientID)
+	}
+	if n = max(n, kept); n > firstBuffer {
 		if r.memory, err = c.s.decoded.reserve(c.ctx, int64(n), func() { c.close(reasonStalled) }); err != nil {
 			return reasonDone
 		}

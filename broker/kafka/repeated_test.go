@@ -33,6 +33,11 @@ func TestRepeatedItemsAreAnsweredOnce(t *testing.T) {
 		t.Errorf("Metadata: %d topics", len(got.Topics))
 	}
 
+	producers := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: "here", Partitions: []int32{0, 0}}}}
+	if got := do[*kmsg.DescribeProducersResponse](w, producers).Topics[0].Partitions; len(got) != 1 {
+		t.Errorf("DescribeProducers: %d partitions", len(got))
+	}
+
 	fetch := fetchFrom(11, "here", 0, 0, 60_000)
 	fetch.Topics[0].Partitions = append(fetch.Topics[0].Partitions, fetch.Topics[0].Partitions[0])
 	got := do[*kmsg.FetchResponse](w, fetch).Topics[0].Partitions // answered without waiting

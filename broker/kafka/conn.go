@@ -48,6 +48,8 @@ type conn struct {
 	// caller is the identity of the client, without a client id. Only the reading goroutine uses caller and login.
 	caller security.Caller
 	login  login
+	// user is the key under which Server.perUser counts the connection, or "". Server.mu protects it.
+	user string
 	// loginTimer closes the connection after LoginMax. It is nil on a listener without TLS and SASL.
 	loginTimer *time.Timer
 	// session is the result of the last SASL login, or nil.
@@ -141,13 +143,16 @@ func (c *conn) refuseHandshake(why string) (reason string) {
 	return reasonHandshake
 }
 
-// completeLogin sets the principal of the connection, and lifts the limits of connections that have not logged in.
+// completeLogin sets the principal of the connection, and lifts the limits of connections that have not logged in. It
+// closes the connection if the user has too many.
 func (c *conn) completeLogin(principal, mechanism string) {
 	c.caller.Principal, c.login = principal, login{state: loggedIn, mechanism: mechanism}
 	c.loginTimer.Stop()
-	c.s.mu.Lock()
-	c.s.pending.remove(c)
-	c.s.mu.Unlock()
+	if !c.s.addUser(c, principal) {
+		c.warn(reasonTooManyOfUser, "principal", principal, "connectionsMax", c.s.cfg.ConnectionsMax, "action", "reuse connections, or raise max.connections")
+		c.close(reasonTooManyOfUser)
+		return
+	}
 	c.s.metrics.logins.WithLabelValues(c.listener.Name, resultAccepted).Inc()
 	if c.s.cfg.Authorizer.IsSuperUser(principal) {
 		c.s.cfg.Audit.Login(c.caller, mechanism)

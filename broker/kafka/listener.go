@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/broker/sasl"
+	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/security/certs"
 )
 
@@ -106,6 +107,24 @@ func (s *Server) add(c *conn) (reason string) {
 	return ""
 }
 
+// addUser counts a connection that has logged in, and reports whether it may stay open. The last tenth of ConnectionsMax is
+// reserved for users that have less than half of ConnectionsMax. So one user cannot lock out all others.
+func (s *Server) addUser(c *conn, principal string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.pending.remove(c)
+	if _, open := s.conns[c]; !open || c.user != "" || principal == security.Anonymous {
+		return true
+	}
+	limit := s.cfg.ConnectionsMax
+	if len(s.conns)-s.pending.count > limit-limit/10 && s.perUser[principal] >= limit/2 {
+		return false
+	}
+	c.user = principal
+	s.perUser[principal]++
+	return true
+}
+
 // evictLocked closes the first of the connections, if there is one.
 func (s *Server) evictLocked(conns []*conn) {
 	if len(conns) == 0 {
@@ -124,6 +143,9 @@ func (s *Server) forgetLocked(c *conn) {
 	}
 	delete(s.conns, c)
 	s.pending.remove(c)
+	if s.perUser[c.user]--; s.perUser[c.user] <= 0 {
+		delete(s.perUser, c.user)
+	}
 	host := addressOf(c.nc)
 	if s.perIP[host]--; s.perIP[host] <= 0 {
 		delete(s.perIP, host)

@@ -67,6 +67,19 @@ func TestSilentConnectionsDoNotLockOutClients(t *testing.T) {
 	}
 }
 
+func TestOneUserDoesNotLockOutOthers(t *testing.T) {
+	withLogins(t, func(t *testing.T, r *loginRig) {
+		logIn := authenticateWith(sasltest.Bearer("", r.provider.Token(t, sasltest.Claims("eve", time.Hour))))
+		for range 25 {
+			r.dial().begin(sasl.OAuthBearer).send(logIn)
+			synctest.Wait()
+		}
+		if n := r.closes("too many connections of one user"); n != 7 || !r.dial().logIn(scramAlice).isServed() {
+			t.Errorf("%v of eve's 25 connections were closed; want 7, and alice served", n)
+		}
+	}, func(s *loginSetup) { s.kafka.ConnectionsMax, s.kafka.ConnectionsPerAddressMax = 20, 20 })
+}
+
 // Requests that are only announced need little memory, and none of the buffer space that clients share.
 func TestUnfinishedRequestsBeforeLogin(t *testing.T) {
 	heap := func() int64 {

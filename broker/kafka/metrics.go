@@ -22,6 +22,7 @@ const (
 	reasonVersion          = "version not served"
 	reasonTooMany          = "too many connections"
 	reasonTooManyOfAddress = "too many connections of one address"
+	reasonTooManyOfUser    = "too many connections of one user"
 	reasonHandshake        = "TLS handshake failed"
 	reasonProduceFailed    = "produce without acknowledgement failed"
 	reasonPanic            = "panic"
@@ -45,7 +46,7 @@ const (
 var reasons = [...]string{
 	reasonDone, reasonPeerClosed, reasonShutdown, reasonIdle, reasonStalled, reasonSize, reasonForeign, reasonMalformed, reasonPanic,
 	reasonUnknownKey, reasonVersion, reasonTooMany, reasonTooManyOfAddress, reasonHandshake, reasonProduceFailed, reasonRecords,
-	reasonLogin, reasonLoginTime, reasonEvicted, reasonExpired, reasonWithdrawn, reasonRate,
+	reasonLogin, reasonLoginTime, reasonEvicted, reasonExpired, reasonWithdrawn, reasonRate, reasonTooManyOfUser,
 }
 
 // Metrics contains the metrics of one or more listeners.

@@ -47,6 +47,7 @@ type Server struct {
 	mu      sync.Mutex
 	conns   map[*conn]struct{}
 	perIP   map[string]int
+	perUser map[string]int
 	pending pendingLogins
 	wg      sync.WaitGroup // connections
 }
@@ -66,6 +67,7 @@ func NewServer(cfg Config, backend Backend, clock env.Clock, log *slog.Logger, m
 		draining: make(chan struct{}),
 		conns:    map[*conn]struct{}{},
 		perIP:    map[string]int{},
+		perUser:  map[string]int{},
 		pending:  pendingLogins{bySource: map[source][]*conn{}},
 	}
 	s.fetching.left.Store(cfg.FetchingBytesMax)

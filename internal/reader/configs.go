@@ -4,6 +4,9 @@ import (
 	"context"
 	"strconv"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/settings"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
@@ -15,6 +18,9 @@ const (
 	brokerType = metadatapb.ResourceType_RESOURCE_TYPE_BROKER
 	groupType  = metadatapb.ResourceType_RESOURCE_TYPE_GROUP
 )
+
+// describedResourcesMax limits the resources of a DescribeConfigs request, because each result needs several KiB.
+const describedResourcesMax = 10_000
 
 // Config is a setting of a topic or a broker, with its value in each source. Invalid values are already replaced as
 // described at [settings.Setting.Effective].
@@ -102,6 +108,9 @@ func configs(im *image.Image, scope settings.Scope, own settings.Lookup, ownSour
 // Errors for a resource: UNKNOWN_TOPIC_OR_PARTITION for an unknown topic, BROKER_ID_NOT_REGISTERED for an unknown
 // broker, and INVALID_REQUEST for any other type or an invalid broker id.
 func (s *Server) DescribeConfigs(ctx context.Context, r *controllerpb.DescribeConfigsRequest) (*controllerpb.DescribeConfigsResponse, error) {
+	if n := len(r.GetResources()); n > describedResourcesMax {
+		return nil, status.Errorf(codes.InvalidArgument, "the request has %d resources, the limit is %d: split it", n, describedResourcesMax)
+	}
 	im, err := s.source.Read(ctx, r.GetOptions())
 	if err != nil {
 		return nil, err

@@ -26,3 +26,10 @@ func TestTopicConfigsReturnsEffectiveValues(t *testing.T) {
 		t.Errorf("missing: %v", want)
 	}
 }
+
+func TestDescribedResourcesAreLimited(t *testing.T) {
+	r := &controllerpb.DescribeConfigsRequest{Resources: make([]*controllerpb.ConfigResource, describedResourcesMax+1)}
+	if _, err := New(nil).DescribeConfigs(t.Context(), r); err == nil {
+		t.Error("the request was accepted")
+	}
+}

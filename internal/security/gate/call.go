@@ -31,12 +31,17 @@ type call struct {
 	caller security.Caller
 }
 
-// admit identifies the caller, and checks the rights that do not depend on the request.
-func (g Gate) admit(ctx context.Context, method string) (*call, error) {
-	var from identity
+// identityOf returns the peer of a call's connection.
+func identityOf(ctx context.Context) (from identity) {
 	if p, ok := peer.FromContext(ctx); ok {
 		from, _ = p.AuthInfo.(identity)
 	}
+	return from
+}
+
+// admit identifies the caller, and checks the rights that do not depend on the request.
+func (g Gate) admit(ctx context.Context, method string) (*call, error) {
+	from := identityOf(ctx)
 	rights, hasRow := security.RightsOf(method)
 	c := &call{Gate: g, method: method, rights: rights, caller: from.caller}
 	switch {

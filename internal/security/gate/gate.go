@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/status"
 
 	"github.com/quorate/quorate/fsm/image"
@@ -50,6 +51,8 @@ func (g Gate) Listen(l net.Listener, counts *client.Connections, connectionsMax 
 // ServerOptions returns the options of the gRPC server. Interceptors in later options run after those of the gate.
 func (g Gate) ServerOptions() []grpc.ServerOption {
 	return append(client.ServerOptions(), grpc.Creds(identifier{insecure.NewCredentials()}),
+		grpc.MaxHeaderListSize(headerBytesMax), grpc.InTapHandle((&userCalls{authorizer: g.Authorizer}).admit),
+		grpc.ForceServerCodecV2(limitedCodec{encoding.GetCodecV2("proto")}),
 		grpc.ChainUnaryInterceptor(g.unary), grpc.ChainStreamInterceptor(g.stream))
 }
 

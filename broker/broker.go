@@ -68,6 +68,7 @@ type Broker struct {
 	requestLineage, registeredLineage atomic.Int32
 	stopped                           log.Stop                       // how the previous process ended
 	onDisk                            map[image.PartitionID]struct{} // logs that existed at the start
+	unwritten                         map[log.Name]bool              // see unwrittenLogs
 	// reported is the broker epoch that this process has last recorded in the data directory. Only the lifecycle's
 	// goroutine uses it.
 	reported image.BrokerEpoch

@@ -48,6 +48,9 @@ func (b *Broker) registration() (*controllerpb.RegisterBrokerRequest, error) {
 	b.requestLineage.Store(int32(im.Lineage().Number))
 	r := b.registrationBy(im, func(id image.PartitionID) bool {
 		_, ok := b.onDisk[id]
+		if t, exists := im.TopicByID(id.Topic); exists && !ok {
+			ok = b.unwritten[log.Name{Topic: t.Name(), Partition: id.Partition}]
+		}
 		return ok || b.replicas.NeverUsed(im.Lineage().Number, id)
 	})
 	if epoch := b.directoryEpoch(im); epoch != image.NoBrokerEpoch {
@@ -55,6 +58,22 @@ func (b *Broker) registration() (*controllerpb.RegisterBrokerRequest, error) {
 	}
 	r.BeforeShutdown = b.stopped.BeforeShutdown
 	return r, nil
+}
+
+// unwrittenLogs returns the logs whose topic id was removed by a crash of the machine. A topic id is synced only before
+// the first record is written. So these logs never had records, and they do not count as lost. Without such a crash,
+// something else has emptied the directory.
+func unwrittenLogs(list []log.OnDisk, stop log.Stop) map[log.Name]bool {
+	if stop.Kind != metadatapb.StopKind_STOP_KIND_MACHINE_CRASH {
+		return nil
+	}
+	names := make(map[log.Name]bool)
+	for _, d := range list {
+		if d.State == log.DirLive && d.Empty {
+			names[d.Name] = true
+		}
+	}
+	return names
 }
 
 // directoryEpoch returns the broker epoch of the last registration with this data directory. Normally the directory

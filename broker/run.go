@@ -48,7 +48,7 @@ func (b *Broker) prepare() (err error) {
 	if err != nil {
 		return err
 	}
-	b.onDisk = liveLogs(list)
+	b.onDisk, b.unwritten = liveLogs(list), unwrittenLogs(list, b.stopped)
 	b.log.Info("broker starts", "incarnationId", b.incarnation.String(), "stopKind", b.stopped.Kind.String(),
 		"previousBrokerEpoch", b.stopped.PreviousBrokerEpoch, "keptLineage", int32(kept.Lineage), "keptOffset", kept.Offset, "logs", len(b.onDisk))
 	return nil

@@ -208,6 +208,10 @@ func (u *usedLogs) add(list []image.LocalPartition) error {
 	for _, l := range list {
 		data = appendLine(data, lineOf(l.ID))
 	}
+	// After a crash of the machine, the list must not contain a log whose new directory has disappeared.
+	if err := u.e.FS.SyncDir(filepath.Dir(u.name)); err != nil {
+		return fmt.Errorf("replicas: sync the directory of %s: %w", u.name, err)
+	}
 	u.e.At("broker.used-logs.before-write")
 	if err := u.append(data); err != nil {
 		return fmt.Errorf("replicas: write %s: %w", u.name, err)

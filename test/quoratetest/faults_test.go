@@ -92,3 +92,14 @@ func TestElectionWithFullDisks(t *testing.T) {
 		c.Controller()
 	})
 }
+
+// The files of a log without records are not synced. Their loss must not leave the partition without a leader.
+func TestPowerLossAfterCreatingATopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := quoratetest.New(t, quoratetest.Brokers(1), quoratetest.LoseUnsynced())
+		c.CreateTopic("orders", 20)
+		c.Restart(1)
+		<-time.After(5 * time.Second) // until the new process has registered
+		c.WaitISR("orders")
+	})
+}

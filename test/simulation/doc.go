@@ -12,7 +12,7 @@
 //
 // Each seed selects the faults of one cluster. A seed does not determine the order of goroutines, so a failure may need
 // several runs of its seed. The report of a failure contains how many of 20 repeats failed, and only those faults that are
-// needed for it.
+// needed for it. EXPLAIN=0 omits these repeats, and JOBS sets the number of processes.
 //
 //	make sim-bugs
 //
@@ -20,8 +20,12 @@
 //
 // # Guarantees
 //
-// A round has at least one fault, the recovery from it, and 5 seconds of virtual time. Nodes that are killed lose a random
-// part of what they have not synced.
+// A round has at least one fault, the recovery from it, and 5 seconds of virtual time. Nodes that lose power lose a random
+// part of what they have not synced. Clients produce, commit offsets, run transactions and change topics, most of all when
+// a fault begins. Meanwhile an operator moves partitions, transfers the active role and replaces controllers.
+//
+// The load of the machine has no effect on a result. The simulation does not use TLS. A paused node is cut off, but its
+// goroutines continue to run.
 //
 // # Goroutines
 //

@@ -140,7 +140,7 @@ func drawChange(draw *rand.Rand) chaos.Event {
 	case 0:
 		f = chaos.Fault{Kind: replace, Node: fmt.Sprintf("controller-%d", firstController+draw.IntN(controllers))}
 	case 1, 2:
-		f = chaos.Fault{Kind: transfer}
+		f = chaos.Fault{Kind: transfer, Node: "quorum"}
 	}
 	return chaos.Event{At: time.Millisecond << draw.IntN(10), Fault: f}
 }

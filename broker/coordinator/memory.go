@@ -18,7 +18,8 @@ type Memory struct {
 
 	mu   sync.Mutex
 	used int64
-	// loaded is the largest value of used when a partition was loaded.
+	// loaded is the part of used that loads have added, together with the part below the limit. Growth above the limit
+	// does not count. Otherwise each load would raise the limit again.
 	loaded int64
 }
 
@@ -53,8 +54,9 @@ func (m *Memory) count(before, after int64, isLoaded bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.used += after - before; isLoaded {
-		m.loaded = max(m.loaded, m.used)
+		m.loaded = max(m.loaded, m.limit) + after - before
 	}
+	m.loaded = min(m.loaded, m.used)
 }
 
 // errMemory is the reason why a request was refused. Clients repeat the request later.

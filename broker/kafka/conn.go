@@ -72,7 +72,7 @@ type conn struct {
 func newConn(ctx context.Context, s *Server, ln Listener, nc net.Conn) *conn {
 	c := &conn{s: s, nc: nc, stream: nc, listener: ln, peer: nc.RemoteAddr().String(), slots: make(chan *request, s.cfg.PendingMax-1)}
 	c.caller = security.Caller{Principal: security.Anonymous, Address: security.AddressOf(nc.RemoteAddr()), Listener: ln.Name}
-	c.source = sourceOf(ln.Name, c.caller.Address)
+	c.source = source{ln.Name, security.HostRange(c.caller.Address)}
 	if ln.SASL == nil {
 		c.login.state = loggedIn
 	}

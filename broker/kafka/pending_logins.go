@@ -21,14 +21,6 @@ type source struct {
 	network  netip.Prefix
 }
 
-// subnetBits is the length of an IPv6 prefix whose addresses one host can use freely.
-const subnetBits = 64
-
-func sourceOf(listener string, address netip.Addr) source {
-	network, _ := address.Prefix(min(address.BitLen(), subnetBits))
-	return source{listener, network}
-}
-
 func (p *pendingLogins) add(c *conn) {
 	p.bySource[c.source] = append(p.bySource[c.source], c)
 	p.count++

@@ -93,3 +93,10 @@ func CallerOf(ctx context.Context) Caller {
 	}
 	return Caller{Principal: Anonymous}
 }
+
+// HostRange returns the addresses that count as one host for limits of connections. An IPv6 host can freely use all
+// addresses with the same first 64 bits.
+func HostRange(address netip.Addr) netip.Prefix {
+	hosts, _ := address.Prefix(min(address.BitLen(), 64))
+	return hosts
+}

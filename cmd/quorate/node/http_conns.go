@@ -27,7 +27,7 @@ type httpConns struct {
 // httpConn is one connection of the HTTP listener.
 type httpConn struct {
 	conn   net.Conn
-	host   netip.Addr
+	host   netip.Prefix
 	cancel context.CancelFunc // ends the context of its requests
 	served atomic.Bool        // the server has read a request
 	busy   atomic.Bool        // an authorized request is in progress
@@ -46,7 +46,7 @@ func (cs *httpConns) collector() prometheus.Collector {
 
 // add is the ConnContext function of the HTTP server.
 func (cs *httpConns) add(ctx context.Context, conn net.Conn) context.Context {
-	c := &httpConn{conn: conn, host: security.AddressOf(conn.RemoteAddr())}
+	c := &httpConn{conn: conn, host: security.HostRange(security.AddressOf(conn.RemoteAddr()))}
 	ctx, c.cancel = context.WithCancel(context.WithValue(ctx, connKey{}, c))
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
@@ -60,7 +60,7 @@ func (cs *httpConns) add(ctx context.Context, conn net.Conn) context.Context {
 
 // leastUseful returns the oldest connection that is not busy, of the host that has the most connections.
 func (cs *httpConns) leastUseful() *httpConn {
-	byHost := map[netip.Addr]int{}
+	byHost := map[netip.Prefix]int{}
 	for _, c := range cs.open {
 		byHost[c.host]++
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/quorate/quorate/cmd/quorate/console"
 	"github.com/quorate/quorate/cmd/quorate/inspect"
 	"github.com/quorate/quorate/fsm/image"
-	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/internal/security/secret"
@@ -37,7 +36,7 @@ type httpGate struct {
 func (g *httpGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, pattern := g.mux.Handler(r)
 	conn, im := connOf(r), g.image()
-	v := console.Viewer{Caller: security.Caller{Principal: security.Anonymous, Address: conn.host, Listener: HTTPListener}}
+	v := console.Viewer{Caller: security.Caller{Principal: security.Anonymous, Address: security.AddressOf(conn.conn.RemoteAddr()), Listener: HTTPListener}}
 	rights, _ := security.RightsOf(pattern)
 	if g.passwords != nil && !g.authenticate(r, im, &v) && !rights.Open {
 		g.audit.Refused(v.Caller, pattern, "the request has no valid certificate or password")
@@ -82,13 +81,17 @@ func (g *httpGate) logIn(ctx context.Context, im *image.Image, login inspect.Log
 	const mechanism = "HTTP Basic"
 	ctx, cancel := context.WithTimeout(ctx, httpLoginTimeout)
 	defer cancel()
+	delayed := time.After(httpFailureDelay) // starts before the check, whose duration depends on the user
 	if failure := g.passwords.Check(ctx, im, login.User, login.Password); failure != nil {
 		claimed := v.Caller
 		if failure.User != "" {
 			claimed.Principal = security.UserPrefix + failure.User
 		}
 		g.audit.LoginRefused(claimed, mechanism, failure.Reason)
-		env.Sleep(ctx, httpFailureDelay)
+		select {
+		case <-delayed:
+		case <-ctx.Done():
+		}
 		return false
 	}
 	v.Caller.Principal, v.Login = security.UserPrefix+login.User, login

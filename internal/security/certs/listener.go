@@ -25,7 +25,7 @@ func (s *Store) Listen(l net.Listener, handshakesMax int, refused func(peer net.
 	}
 	secured := &listener{
 		Listener: l, store: s, refused: refused, ready: make(chan accepted), slots: make(chan struct{}, max(handshakesMax, 1)),
-		byHost: map[netip.Addr]int{}, tooMany: fmt.Errorf("more than %d TLS handshakes are in progress", handshakesMax),
+		byHost: map[netip.Prefix]int{}, tooMany: fmt.Errorf("more than %d TLS handshakes are in progress", handshakesMax),
 	}
 	secured.ctx, secured.cancel = context.WithCancel(context.Background())
 	secured.wg.Go(secured.acceptLoop)
@@ -46,8 +46,8 @@ type listener struct {
 	wg     sync.WaitGroup
 
 	mu      sync.Mutex
-	pending []*handshake       // oldest first
-	byHost  map[netip.Addr]int // the number of elements of pending
+	pending []*handshake         // oldest first
+	byHost  map[netip.Prefix]int // the number of elements of pending
 }
 
 // accepted is the result of one call of Accept.
@@ -58,7 +58,7 @@ type accepted struct {
 
 // handshake is a handshake in progress.
 type handshake struct {
-	host     netip.Addr
+	host     netip.Prefix
 	hasHello atomic.Bool // the client's first message is complete
 	cancel   context.CancelCauseFunc
 }
@@ -89,7 +89,7 @@ func (l *listener) acceptLoop() {
 		l.makeRoom()
 		l.slots <- struct{}{} // after Close, all slots are released
 		ctx, cancel := context.WithCancelCause(l.ctx)
-		h := &handshake{host: security.AddressOf(raw.RemoteAddr()), cancel: cancel}
+		h := &handshake{host: security.HostRange(security.AddressOf(raw.RemoteAddr())), cancel: cancel}
 		l.mu.Lock()
 		l.pending = append(l.pending, h)
 		l.byHost[h.host]++

@@ -53,6 +53,9 @@ func (a *app) tls() (*certs.Store, error) {
 	if c.CA == "" && c.Certificate+c.Key != "" {
 		return nil, usage(errors.New("a certificate is given, but no CA to verify the nodes; add --tls-ca"))
 	}
+	if c.CA != "" && c.Certificate == "" {
+		return nil, usage(errors.New("a CA is given, but the nodes also require your certificate; add --tls-cert"))
+	}
 	store, err := c.TLS(a.env)
 	if err != nil {
 		return nil, usage(fmt.Errorf("--tls-ca, --tls-cert or --tls-key: %w", err))

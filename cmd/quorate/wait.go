@@ -185,6 +185,10 @@ func (w *waiter) report(data bool) error {
 func (w *waiter) leaders(ctx context.Context, topics []string) error {
 	for {
 		missing, leaderless, err := w.pendingLeaders(ctx, topics)
+		if r, ok := client.AsRefusal(err); ok && r.Code == controllerpb.ErrorCode_ERROR_CODE_TOPIC_AUTHORIZATION_FAILED {
+			w.a.warn("the command does not wait for the leaders, because you lack the right DESCRIBE on the topic")
+			return nil
+		}
 		if err != nil {
 			return unavailable(controllerpb.ErrorCode_ERROR_CODE_REQUEST_TIMED_OUT, "committed at offset %d; the leaders are unknown: %v", w.offset, explain(err).message)
 		}

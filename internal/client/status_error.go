@@ -34,7 +34,7 @@ func reasonOf(dial dialOutcome, err error) string {
 	case r == dialUnknownHost:
 		return silent + ": the name is not known"
 	case r == dialForeign:
-		return "accepts connections, but is not a GRPC listener: check the port, and whether it requires TLS"
+		return "accepts connections, but requires TLS or is not a GRPC listener: check the TLS options and the port"
 	case r == dialSpeaks && status.Code(err) == codes.Unimplemented:
 		return "answers, but is not a Quorate node: check the port"
 	}

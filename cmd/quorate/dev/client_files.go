@@ -87,11 +87,11 @@ func shellWord(text string) string {
 // describeClients prints how each kind of client uses the files of the user admin.
 func (s *supervisor) describeClients(w io.Writer) {
 	path := func(name string) string { return shellWord(filepath.Join(s.dir, name)) }
-	fmt.Fprintf(w, "users %s is a super user with the password in %s; %s has no rights, and the same files in %s\n", Admin, path(passwordFile), Alice, path(Alice))
+	fmt.Fprintf(w, "user %s may do everything, password in %s\nuser %s has no rights, files in %s\n", Admin, path(passwordFile), Alice, path(Alice))
 	if len(s.cluster.Kafka) > 0 {
 		fmt.Fprintf(w, "kcat -F %s -L\n", path(librdkafkaFile))
 		fmt.Fprintf(w, "kafka-topics.sh --bootstrap-server %s --command-config %s --list\n", s.cluster.Kafka[0], path(javaFile))
 		fmt.Fprintf(w, "franz-go reads the KAFKA_ variables of %s, see docs/security.md\n", path(shellFile))
 	}
-	fmt.Fprintf(w, ". %s\n", path(shellFile))
+	fmt.Fprintf(w, ". %s  # run this in other terminals before you use quorate\n", path(shellFile))
 }

@@ -25,6 +25,7 @@ type counted struct {
 
 func (c counted) AlterPartition(ctx context.Context, r *controllerpb.AlterPartitionRequest) (*controllerpb.AlterPartitionResponse, error) {
 	c.requests.Add(1)
+	<-time.After(time.Microsecond) // the virtual time advances only after the test has submitted all changes
 	return c.Controller.AlterPartition(ctx, r)
 }
 

@@ -58,8 +58,10 @@ func prepare(e *env.Env, o Options, c *Cluster, dir string) error {
 		for _, s := range slices.Concat(o.Set, n.externalSettings(c.Secure)) {
 			n.Argv = append(n.Argv, "--set", s)
 		}
+	}
+	for i, n := range c.Nodes { // a second loop, because each goroutine reads all nodes
 		pending.Go(func() {
-			if err := prepareNode(e, o, c, *n); err != nil {
+			if err := prepareNode(e, o, c, n); err != nil {
 				errs[i] = fmt.Errorf("%s %d: %w", n.role(), n.ID, err)
 			}
 		})

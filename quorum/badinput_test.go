@@ -225,7 +225,7 @@ func TestOperatorRequestsThatAreWrong(t *testing.T) {
 			r, err := b.operator.DeleteTopics(ctx, del)
 			return r.GetTopics()[0].GetError(), err
 		})
-		b.harmless("the creation after the deletion", controllerpb.ErrorCode_ERROR_CODE_INVALID_REQUEST, []string{"was deleted"}, func(ctx context.Context) (*controllerpb.Error, error) {
+		b.harmless("the creation after the deletion", controllerpb.ErrorCode_ERROR_CODE_INVALID_REQUEST, []string{"belonged to a deleted topic"}, func(ctx context.Context) (*controllerpb.Error, error) {
 			r, err := b.operator.CreateTopics(ctx, request)
 			return r.GetTopics()[0].GetError(), err
 		})

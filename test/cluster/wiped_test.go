@@ -142,8 +142,9 @@ func TestLogThatWasNeverCreated(t *testing.T) {
 	c := cluster.Start(t, cluster.Options{Set: []string{"broker.session.timeout.ms=5000", "broker.heartbeat.interval.ms=500"}})
 	o := operator{t, c}
 	epoch := c.BrokerEpoch(t, 3)
-	c.Kill(t, 3)
+	c.Pause(t, 3) // a killed broker would be fenced at once, and get no partition
 	o.does("topic create lone --replica-assignment 3 --no-wait", 0)
+	c.Kill(t, 3)
 	c.AwaitBroker(t, 3, "FENCED")
 	if p, err := c.PartitionOf(t, "lone", 0); err != nil || p.Leader >= 0 {
 		t.Fatalf("%+v %v, want no leader", p, err)

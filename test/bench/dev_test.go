@@ -10,7 +10,7 @@ import (
 	"github.com/quorate/quorate/test/cluster"
 )
 
-// BenchmarkDevReady measures the milliseconds from the command `quorate dev` until it reports that the cluster is ready.
+// BenchmarkDevReady measures the milliseconds from the command `quorate dev` until the cluster is ready.
 // The reference is a command of the same program that does almost nothing.
 func BenchmarkDevReady(b *testing.B) {
 	program := cluster.Build(b)
@@ -18,7 +18,7 @@ func BenchmarkDevReady(b *testing.B) {
 		b.Run(size.name, func(b *testing.B) {
 			var rounds Rounds
 			for b.Loop() {
-				rounds.Add(timeUntilLine(b, exec.Command(program, "dev", "--port-base=0", size.flag, "--", "true"), "ready"),
+				rounds.Add(timeUntilLine(b, exec.Command(program, "dev", "--port-base=0", size.flag, "--", "echo", "ready"), "ready"),
 					timeUntilLine(b, exec.Command(program, "random-uuid"), ""))
 			}
 			rounds.Report(b)

@@ -65,9 +65,24 @@ func (c *conn) Close() error {
 type peekedConn struct {
 	net.Conn
 	first []byte
+	turns chan struct{} // Store.turns while the handshake has a turn, otherwise nil
+}
+
+// endTurn lets the next handshake compute. A turn ends before any wait for the peer.
+func (c *peekedConn) endTurn() {
+	if c.turns != nil {
+		<-c.turns
+		c.turns = nil
+	}
+}
+
+func (c *peekedConn) Write(p []byte) (int, error) {
+	c.endTurn()
+	return c.Conn.Write(p)
 }
 
 func (c *peekedConn) Read(p []byte) (int, error) {
+	c.endTurn()
 	if len(c.first) == 0 {
 		return c.Conn.Read(p)
 	}

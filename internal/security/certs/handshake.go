@@ -60,8 +60,14 @@ func (s *Store) accept(ctx context.Context, raw net.Conn, onHello func()) (net.C
 		default:
 			config.ClientAuth = tls.RequireAnyClientCert
 		}
-		config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		defer peeked.endTurn()
+		config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			onHello()
+			s.turns <- struct{}{}
+			peeked.turns = s.turns
+			return nil, nil
+		}
+		config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return &c.own.pair, nil
 		}
 		config.VerifyConnection = func(state tls.ConnectionState) error {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -22,6 +23,8 @@ type Store struct {
 	own      atomic.Pointer[identity]
 	trust    atomic.Pointer[trust]
 	failures atomic.Int64
+	// turns limits the key exchanges of incoming connections to half of the cores, so they do not delay heartbeats.
+	turns chan struct{}
 
 	reloading sync.Mutex // held during a reload; protects the next three fields
 	failed    bool       // the previous reload has failed
@@ -39,7 +42,7 @@ func Open(cfg Config) (*Store, error) {
 	if isNode(cfg.Node) && (cfg.Names.ClusterID == "" || cfg.ClientAuth != AuthRequired) {
 		return nil, errors.New("certs: the store of a node needs Names.ClusterID and AuthRequired")
 	}
-	s := &Store{cfg: cfg, conns: map[*conn]struct{}{}}
+	s := &Store{cfg: cfg, conns: map[*conn]struct{}{}, turns: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
 	t, err := readTrust(cfg.Env.FS, cfg.Files, nil)
 	if err != nil {
 		return nil, err

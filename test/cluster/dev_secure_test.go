@@ -148,6 +148,7 @@ func (c *secureDev) testClientFiles(t *testing.T) {
 	c.shell(t, `! quorate group list --kafka-user admin --kafka-password-file "$KAFKA_SASL_PASSWORD"`, "cannot read the password file")
 	c.shell(t, "unset QUORATE_KAFKA_USER QUORATE_KAFKA_PASSWORD_FILE; ! quorate group list", "use --kafka-user")
 	c.shell(t, "unset QUORATE_TLS_CA QUORATE_TLS_CERT; ! quorate status", "--tls-ca")
+	c.shell(t, "unset QUORATE_TLS_CERT; ! quorate status", "add --tls-cert")
 	c.shell(t, ". alice/client.env; ! quorate status", "CLUSTER_AUTHORIZATION_FAILED")
 }
 

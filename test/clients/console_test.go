@@ -233,7 +233,7 @@ func TestConsole(t *testing.T) {
 	b.click("Cut node 2 off from all others")
 	b.wait(`document.querySelector('.faulty')`)
 	if os.Getenv("SCREENSHOTS") != "" { // the session of a node that does not answer ends after 9 seconds
-		b.wait(`document.querySelector('.events strong').textContent.startsWith("broker 2's session")`)
+		b.wait(`[...document.querySelectorAll('.events strong')].some(e => e.textContent.startsWith("broker 2's session"))`)
 		b.picture("console-cut.png")
 	}
 	b.click("End all faults")

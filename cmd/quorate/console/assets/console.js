@@ -92,7 +92,8 @@ document.addEventListener('click', async event => {
 })
 
 function describe({kind, node, peer}) {
-  return [kind, node, peer && `and ${peer === '*' ? 'all others' : peer}`].filter(Boolean).join(' ')
+  if (peer === '*') return `${kind} all connections of node ${node}`
+  return [kind, node, peer && `and ${peer}`].filter(Boolean).join(' ')
 }
 
 document.addEventListener('submit', event => {

@@ -139,7 +139,7 @@ func (a *app) chaos(ctx context.Context, o chaosOptions) error {
 	if test.Load {
 		test.Schedule.Roles = chaos.LoadRoles
 	}
-	report, broken, exit := a.chaosTest(ctx, test, o, slices.Concat(a.environ, faults.Variables()))
+	report, exit, broken := a.chaosTest(ctx, test, o, slices.Concat(a.environ, faults.Variables()))
 	if ctx.Err() != nil {
 		broken = errors.Join(errors.New("interrupted before the last checks; the outcome is unknown"), broken)
 		exit = cmp.Or(exit, exitUnavailable)
@@ -164,10 +164,10 @@ func (a *app) chaos(ctx context.Context, o chaosOptions) error {
 
 // chaosTest runs the test, and the user's command if there is one. broken contains the broken guarantees. exit is the
 // exit code of the command.
-func (a *app) chaosTest(ctx context.Context, test chaos.Test, o chaosOptions, environ []string) (report chaos.Report, broken error, exit int) {
+func (a *app) chaosTest(ctx context.Context, test chaos.Test, o chaosOptions, environ []string) (report chaos.Report, exit int, broken error) {
 	if len(o.command) == 0 {
 		report, broken = test.Run(ctx)
-		return report, broken, exitDone
+		return report, exitDone, broken
 	}
 	access := test.Cluster.Access()
 	cmd := dev.Command(ctx, o.command, environ, access.Kafka, access.Controllers)
@@ -186,9 +186,9 @@ func (a *app) chaosTest(ctx context.Context, test chaos.Test, o chaosOptions, en
 	report, broken = test.Run(ctx)
 	command.Wait()
 	if code, ok := dev.ExitCode(err); ok {
-		return report, broken, code
+		return report, code, broken
 	}
-	return report, errors.Join(broken, err), exitDone
+	return report, exitDone, errors.Join(broken, err)
 }
 
 func (a *app) printChaosJSON(o chaosOptions, report chaos.Report, broken error) {

@@ -160,10 +160,10 @@ func TestVisibleStatesChange(t *testing.T) {
 			w.same(x.h.image)
 		}
 	})
-	for _, want := range []string{ // frequent changes; TestCrossed has all
-		"partition NonExistent → New", "partition New → Online", "partition Online → Offline", "partition Offline → Online", "partition Offline → NonExistent",
-		"[NonExistent New]", "[NonExistent New Online]", "[NonExistent New Offline]", "[New Offline]", "[Online Offline]", "[Offline Online]",
-		"[Online Offline DeletionStarted]", "[Offline DeletionIneligible]", "[DeletionStarted DeletionSuccessful]", "[DeletionSuccessful NonExistent]",
+	// Each of these happens more than 50 times in an average run. Rarer ones can be absent by chance; TestCrossed has them.
+	for _, want := range []string{
+		"partition NonExistent → New", "partition New → Online", "partition Online → Offline",
+		"[NonExistent New Online]", "[NonExistent New Offline]", "[Online Offline]", "[Offline Online]", "[Online Offline DeletionStarted]",
 	} {
 		if moves[want] == 0 {
 			t.Errorf("%s never happened, of %v", want, moves)

@@ -86,8 +86,9 @@ func TestDialAcrossACutEnds(t *testing.T) {
 		if _, err := n.Host("n1").Dial(t.Context(), "n2:1"); !errors.Is(err, syscall.ETIMEDOUT) || time.Since(start) != 10*time.Second {
 			t.Fatalf("dial: %v after %v", err, time.Since(start))
 		}
-		if _, err := n.Host("n1").Dial(t.Context(), "n2:2"); !errors.Is(err, syscall.ECONNREFUSED) {
-			t.Fatalf("dial without listener: %v", err)
+		start = time.Now()
+		if _, err := n.Host("n1").Dial(t.Context(), "n2:2"); !errors.Is(err, syscall.ECONNREFUSED) || time.Since(start) != time.Millisecond {
+			t.Fatalf("dial without listener: %v after %v", err, time.Since(start))
 		}
 	})
 }

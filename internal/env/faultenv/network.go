@@ -1,6 +1,7 @@
 package faultenv
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -19,6 +20,7 @@ const (
 	everyHost    = "*"              // matches every host in rules
 	dropBytesMax = 16 << 10         // number of bytes after which Drop closes a connection at the latest
 	dialMax      = 10 * time.Second // time after which a connection attempt fails
+	refusalDelay = time.Millisecond // time after which a connection attempt is refused
 	firstFree    = 40000            // first port that is assigned for port 0
 	networkLabel = "faultenv"       // network name of the addresses
 )
@@ -273,7 +275,8 @@ func (h *host) Dial(ctx context.Context, address string) (net.Conn, error) {
 		l, selfDown, changed := n.listeners[address], n.down[h.name], n.changed
 		n.mu.Unlock()
 		if l == nil || selfDown {
-			return nil, dialError(address, syscall.ECONNREFUSED)
+			// franz-go repeats some attempts without a pause. Virtual time would stop if a refusal took no time.
+			return nil, dialError(address, cmp.Or[error](wait(ctx, refusalDelay), syscall.ECONNREFUSED))
 		}
 		delay, cut := n.handshake(h.name, l.host)
 		if !cut {

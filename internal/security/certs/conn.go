@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"net"
@@ -66,6 +67,18 @@ type peekedConn struct {
 	net.Conn
 	first []byte
 	turns chan struct{} // Store.turns while the handshake has a turn, otherwise nil
+}
+
+// takeTurn waits until the handshake may compute, or until ctx ends. It does nothing if the handshake has a turn.
+func (c *peekedConn) takeTurn(ctx context.Context, turns chan struct{}) error {
+	if c.turns == nil {
+		select {
+		case turns <- struct{}{}:
+			c.turns = turns
+		case <-ctx.Done():
+		}
+	}
+	return context.Cause(ctx)
 }
 
 // endTurn lets the next handshake compute. A turn ends before any wait for the peer.

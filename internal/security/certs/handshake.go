@@ -40,7 +40,7 @@ func (s *Store) Accept(ctx context.Context, raw net.Conn) (net.Conn, error) {
 
 // accept implements Accept. It calls onHello when the client's first TLS message is complete.
 func (s *Store) accept(ctx context.Context, raw net.Conn, onHello func()) (net.Conn, error) {
-	return withinTimeout(ctx, raw, func() (net.Conn, error) {
+	return withinTimeout(ctx, raw, func(ctx context.Context) (net.Conn, error) {
 		peeked := &peekedConn{Conn: raw, first: make([]byte, 1)}
 		if _, err := io.ReadFull(raw, peeked.first); err != nil {
 			return nil, io.EOF // some port checks end with a reset
@@ -63,16 +63,17 @@ func (s *Store) accept(ctx context.Context, raw net.Conn, onHello func()) (net.C
 		defer peeked.endTurn()
 		config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			onHello()
-			s.turns <- struct{}{}
-			peeked.turns = s.turns
-			return nil, nil
+			return nil, peeked.takeTurn(ctx, s.turns)
 		}
 		config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return &c.own.pair, nil
+			return &c.own.pair, peeked.takeTurn(ctx, s.turns) // a HelloRetryRequest has ended the first turn
 		}
 		config.VerifyConnection = func(state tls.ConnectionState) error {
 			if len(state.PeerCertificates) == 0 && config.ClientAuth != tls.RequireAnyClientCert {
 				return nil
+			}
+			if err := peeked.takeTurn(ctx, s.turns); err != nil {
+				return err
 			}
 			return c.identify(state.PeerCertificates)
 		}
@@ -128,7 +129,7 @@ func (n network) Dial(ctx context.Context, address string) (net.Conn, error) {
 		}
 		return n.to.check(c.peer.Node)
 	}
-	secured, err := withinTimeout(ctx, raw, func() (net.Conn, error) { return c.handshake(tls.Client(raw, config)) })
+	secured, err := withinTimeout(ctx, raw, func(context.Context) (net.Conn, error) { return c.handshake(tls.Client(raw, config)) })
 	if _, foreign := errors.AsType[tls.RecordHeaderError](err); foreign || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		err = fmt.Errorf("%w: check whether the listener uses TLS", err)
 	}
@@ -186,11 +187,11 @@ func (c *conn) handshake(secured *tls.Conn) (net.Conn, error) {
 
 // withinTimeout calls handshake. It closes raw if handshake fails, or has not returned after HandshakeTimeout or when
 // ctx ends.
-func withinTimeout(ctx context.Context, raw net.Conn, handshake func() (net.Conn, error)) (net.Conn, error) {
+func withinTimeout(ctx context.Context, raw net.Conn, handshake func(context.Context) (net.Conn, error)) (net.Conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, HandshakeTimeout, errTooSlow)
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
-	c, err := handshake()
+	c, err := handshake(ctx)
 	if !stop() {
 		if err == nil {
 			c.Close()

@@ -23,7 +23,7 @@ type Store struct {
 	own      atomic.Pointer[identity]
 	trust    atomic.Pointer[trust]
 	failures atomic.Int64
-	// turns limits the key exchanges of incoming connections to half of the cores, so they do not delay heartbeats.
+	// turns limits the incoming handshakes of this store to half of the cores, so that they do not delay heartbeats.
 	turns chan struct{}
 
 	reloading sync.Mutex // held during a reload; protects the next three fields

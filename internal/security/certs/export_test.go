@@ -1,0 +1,8 @@
+package certs
+
+// TakeAllTurns makes all later incoming handshakes wait.
+func (s *Store) TakeAllTurns() {
+	for range cap(s.turns) {
+		s.turns <- struct{}{}
+	}
+}

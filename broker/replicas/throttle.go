@@ -17,30 +17,31 @@ import (
 // So batches of any size are copied.
 type throttle struct {
 	mu      sync.Mutex
-	balance float64 // bytes; negative while fetches must wait
+	balance float64 // bytes; fetches wait until it is positive
 	updated time.Time
 }
 
 // charge counts copied bytes. It reports whether the next fetch must wait. rate is in bytes per second.
-func (t *throttle) charge(bytes int, rate float64, now time.Time) bool {
+func (t *throttle) charge(bytes int, rate float64, clock func() time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	now := clock()
 	elapsed := max(now.Sub(t.updated), 0) // the time of day can go back
 	t.balance, t.updated = min(t.balance+rate*elapsed.Seconds(), rate)-float64(bytes), now
-	return t.balance < 0
+	return t.balance <= 0
 }
 
 // throttleLeader counts bytes that the leader has sent to a follower, and reports whether further records must wait.
 func (r *Replica) throttleLeader(follower image.BrokerID, bytes int) bool {
 	rate, ok := r.throttledRate(follower, "leader.replication.throttled.rate", "leader.replication.throttled.replicas")
-	return ok && r.deps.sent.charge(bytes, rate, r.deps.now())
+	return ok && r.deps.sent.charge(bytes, rate, r.deps.now)
 }
 
 // Throttle implements [replica.Replica].
 func (fl followedLog) Throttle(bytes int) bool {
 	r := fl.r
 	rate, ok := r.throttledRate(r.deps.self, "follower.replication.throttled.rate", "follower.replication.throttled.replicas")
-	return ok && r.deps.received.charge(bytes, rate, r.deps.now())
+	return ok && r.deps.received.charge(bytes, rate, r.deps.now)
 }
 
 // throttledRate returns the value of the broker config rateKey. ok is true if the config is set, the topic config

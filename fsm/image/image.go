@@ -132,9 +132,6 @@ func (im *Image) PendingDeletion(id TopicID) (PendingDeletion, bool) {
 // PendingDeletions returns all deleted topics that still have data on at least one broker, ordered by topic id.
 func (im *Image) PendingDeletions() iter.Seq[PendingDeletion] { return values(&im.pending) }
 
-// PendingDeletionCount returns the number of deleted topics that still have data on at least one broker.
-func (im *Image) PendingDeletionCount() int { return im.pending.n }
-
 // Feature returns the finalized level of a feature, or 0.
 func (im *Image) Feature(name string) int32 {
 	level, _ := im.features.get(name)

@@ -1,7 +1,6 @@
 package certs
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"net"
@@ -60,46 +59,4 @@ func (c *conn) Close() error {
 	delete(c.store.conns, c)
 	c.store.mu.Unlock()
 	return c.NetConn().Close()
-}
-
-// peekedConn is a connection whose first bytes were already read. Read returns them again.
-type peekedConn struct {
-	net.Conn
-	first []byte
-	turns chan struct{} // Store.turns while the handshake has a turn, otherwise nil
-}
-
-// takeTurn waits until the handshake may compute, or until ctx ends. It does nothing if the handshake has a turn.
-func (c *peekedConn) takeTurn(ctx context.Context, turns chan struct{}) error {
-	if c.turns == nil {
-		select {
-		case turns <- struct{}{}:
-			c.turns = turns
-		case <-ctx.Done():
-		}
-	}
-	return context.Cause(ctx)
-}
-
-// endTurn lets the next handshake compute. A turn ends before any wait for the peer.
-func (c *peekedConn) endTurn() {
-	if c.turns != nil {
-		<-c.turns
-		c.turns = nil
-	}
-}
-
-func (c *peekedConn) Write(p []byte) (int, error) {
-	c.endTurn()
-	return c.Conn.Write(p)
-}
-
-func (c *peekedConn) Read(p []byte) (int, error) {
-	c.endTurn()
-	if len(c.first) == 0 {
-		return c.Conn.Read(p)
-	}
-	n := copy(p, c.first)
-	c.first = c.first[n:]
-	return n, nil
 }

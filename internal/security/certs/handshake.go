@@ -41,13 +41,13 @@ func (s *Store) Accept(ctx context.Context, raw net.Conn) (net.Conn, error) {
 // accept implements Accept. It calls onHello when the client's first TLS message is complete.
 func (s *Store) accept(ctx context.Context, raw net.Conn, onHello func()) (net.Conn, error) {
 	return withinTimeout(ctx, raw, func(ctx context.Context) (net.Conn, error) {
-		peeked := &peekedConn{Conn: raw, first: make([]byte, 1)}
-		if _, err := io.ReadFull(raw, peeked.first); err != nil {
+		incoming := &incomingConn{Conn: raw, first: make([]byte, 1)}
+		if _, err := io.ReadFull(raw, incoming.first); err != nil {
 			return nil, io.EOF // some port checks end with a reset
 		}
-		if peeked.first[0] != handshakeRecord {
+		if incoming.first[0] != handshakeRecord {
 			if s.cfg.AcceptPlain {
-				return peeked, nil
+				return incoming, nil
 			}
 			return nil, fmt.Errorf("%w: %s", ErrPlainText, s.adviceForPlainText())
 		}
@@ -60,24 +60,27 @@ func (s *Store) accept(ctx context.Context, raw net.Conn, onHello func()) (net.C
 		default:
 			config.ClientAuth = tls.RequireAnyClientCert
 		}
-		defer peeked.endTurn()
+		limits := &handshakeLimits{ctx: ctx, turns: s.turns}
+		incoming.limits = limits
+		defer func() { limits.endTurn(); incoming.limits = nil }()
 		config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			onHello()
-			return nil, peeked.takeTurn(ctx, s.turns)
+			limits.hasHello = true
+			return nil, limits.takeTurn()
 		}
 		config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return &c.own.pair, peeked.takeTurn(ctx, s.turns) // a HelloRetryRequest has ended the first turn
+			return &c.own.pair, limits.takeTurn() // a HelloRetryRequest has ended the first turn
 		}
 		config.VerifyConnection = func(state tls.ConnectionState) error {
 			if len(state.PeerCertificates) == 0 && config.ClientAuth != tls.RequireAnyClientCert {
 				return nil
 			}
-			if err := peeked.takeTurn(ctx, s.turns); err != nil {
+			if err := limits.takeTurn(); err != nil {
 				return err
 			}
 			return c.identify(state.PeerCertificates)
 		}
-		return c.handshake(tls.Server(peeked, config))
+		return c.handshake(tls.Server(incoming, config))
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -120,6 +121,9 @@ func TestBothEndsCheckTheCertificate(t *testing.T) {
 			{"two brokers", r.named(prefix+"/broker/1", prefix+"/broker/2"), "must name one node", "must name one node"},
 			{"another cluster", r.named("quorate://other/broker/1"), "nodes of this cluster", "nodes of this cluster"},
 			{"another CA", certstest.New(t, cluster).NewPair(t, certstest.Broker(1)), "unknown authority", "unknown authority"},
+			{"many names", r.named(slices.Repeat([]string{"a:b"}, 33)...), "has 33 URIs", "has 33 URIs"},
+			{"large", r.named(prefix+"/broker/1", "a:"+strings.Repeat("b", 12<<10)), "", ""},
+			{"too large", r.named(prefix+"/broker/1", "a:"+strings.Repeat("b", 16<<10)), "more than 16384 bytes", ""},
 			{"revoked", revoked, "is revoked", "is revoked"},
 		} {
 			other := r.Client(t, c.pair)

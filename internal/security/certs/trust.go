@@ -11,8 +11,12 @@ import (
 	"github.com/quorate/quorate/internal/env"
 )
 
-// chainMax limits the number of certificates that a peer may send, and so the work that it can cause.
-const chainMax = 8
+const (
+	// chainMax limits the number of certificates that a peer may send, and so the work that it can cause.
+	chainMax = 8
+	// urisMax limits the URIs among the names of a certificate. A parsed URI takes up to 80 times its encoded size.
+	urisMax = 32
+)
 
 // trust contains the trusted CAs and the revoked certificates. It is immutable.
 type trust struct {
@@ -60,6 +64,11 @@ func readTrust(fs env.FS, f Files, old *trust) (t *trust, err error) {
 func (t *trust) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time) (time.Time, error) {
 	if len(chain) == 0 || len(chain) > chainMax {
 		return time.Time{}, fmt.Errorf("the chain has %d certificates, outside 1 to %d", len(chain), chainMax)
+	}
+	for _, c := range chain {
+		if len(c.URIs) > urisMax {
+			return time.Time{}, fmt.Errorf("a certificate has %d URIs as names; the limit is %d", len(c.URIs), urisMax)
+		}
 	}
 	options := x509.VerifyOptions{Roots: t.roots, Intermediates: x509.NewCertPool(), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}}
 	for i, c := range chain[1:] {

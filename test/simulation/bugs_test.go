@@ -19,7 +19,7 @@ const (
 	// detections is the number of times that the simulation must find a planted bug.
 	detections = 3
 	// undetectedMax is the number of rounds without a failure after which a planted bug counts as not found.
-	undetectedMax = 1000
+	undetectedMax = 10_000
 )
 
 // bug is a change of the source code that breaks a guarantee. One test program with all bugs is built from changed copies

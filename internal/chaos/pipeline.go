@@ -13,6 +13,9 @@ import (
 // transactionWait is the time after which the coordinator aborts a transaction.
 const transactionWait = 10 * time.Second
 
+// endWait limits the wait for the end of a transaction, so that a member also stops if the cluster does not recover.
+const endWait = 3 * transactionWait
+
 // abortEvery is the number of transactions of which a member aborts one.
 const abortEvery = 8
 
@@ -101,7 +104,9 @@ func (p *Pipeline) member(ctx context.Context, id string) error {
 			end = kgo.TryAbort
 			p.note(s.Client().Flush(ctx)) // otherwise the client discards the records before it sends them
 		}
-		committed, err := s.End(context.Background(), end)
+		ending, cancel := context.WithTimeout(context.Background(), endWait)
+		committed, err := s.End(ending, end)
+		cancel()
 		if err != nil {
 			return err
 		}

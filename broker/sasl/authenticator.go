@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security"
@@ -17,6 +19,8 @@ type Authenticator struct {
 	clock     env.Clock
 	keys      *keySet // nil unless OAUTHBEARER is enabled
 	passwords *Passwords
+	// tokenChecks limits the concurrent checks of tokens. A forged token can take milliseconds.
+	tokenChecks *semaphore.Weighted
 }
 
 // Open returns an authenticator. If OAUTHBEARER is enabled, Open fetches the key set, and fails if it is not available.
@@ -24,7 +28,7 @@ func Open(ctx context.Context, cfg Config, e *env.Env, log *slog.Logger) (*Authe
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	a := &Authenticator{cfg: cfg, clock: e.Clock, passwords: NewPasswords(e.Clock)}
+	a := &Authenticator{cfg: cfg, clock: e.Clock, passwords: NewPasswords(e.Clock), tokenChecks: halfOfTheCores()}
 	if slices.Contains(cfg.Mechanisms, OAuthBearer) {
 		var err error
 		if a.keys, err = openKeySet(ctx, cfg.Tokens, e, log); err != nil {

@@ -13,8 +13,12 @@ import (
 	"github.com/quorate/quorate/fsm/image"
 )
 
-// tokenBytesMax limits the size of a token.
-const tokenBytesMax = 16 << 10
+const (
+	// tokenBytesMax limits the size of a token.
+	tokenBytesMax = 16 << 10
+	// headerBytesMax limits the encoded header of a token, which is parsed before the signature can be checked.
+	headerBytesMax = 2 << 10
+)
 
 // invalidToken is the reply to every invalid token (RFC 7628, section 3.2.2).
 const invalidToken = `{"status":"invalid_token"}`
@@ -58,19 +62,41 @@ type token struct {
 	key     signingKey
 }
 
-// verify checks the signature of a token and then its claims. The errors contain no part of the token.
-func (a *Authenticator) verify(ctx context.Context, encoded string) (token, error) {
+var errTokenWait = errors.New("the connection ended while other tokens were checked")
+
+// parse decodes a token without checking its signature.
+func (a *Authenticator) parse(ctx context.Context, encoded string) (*jwt.JSONWebToken, error) {
 	if len(encoded) > tokenBytesMax {
-		return token{}, fmt.Errorf("the token has %d bytes, limit %d", len(encoded), tokenBytesMax)
+		return nil, fmt.Errorf("the token has %d bytes, limit %d", len(encoded), tokenBytesMax)
 	}
+	if n := strings.IndexByte(encoded, '.'); n > headerBytesMax {
+		return nil, fmt.Errorf("the header of the token has %d bytes, limit %d", n, headerBytesMax)
+	}
+	if a.tokenChecks.Acquire(ctx, 1) != nil {
+		return nil, errTokenWait
+	}
+	defer a.tokenChecks.Release(1)
 	parsed, err := jwt.ParseSigned(encoded, algorithms)
 	if err != nil {
-		return token{}, fmt.Errorf("the token is not a JSON Web Token that is signed with one of %v", algorithms)
+		return nil, fmt.Errorf("the token is not a JSON Web Token that is signed with one of %v", algorithms)
+	}
+	return parsed, nil
+}
+
+// verify checks the signature of a token and then its claims. The errors contain no part of the token.
+func (a *Authenticator) verify(ctx context.Context, encoded string) (token, error) {
+	parsed, err := a.parse(ctx, encoded)
+	if err != nil {
+		return token{}, err
 	}
 	key, err := a.keys.find(ctx, parsed.Headers[0].KeyID, parsed.Headers[0].Algorithm)
 	if err != nil {
 		return token{}, err
 	}
+	if a.tokenChecks.Acquire(ctx, 1) != nil { // only now, because find may wait for the provider
+		return token{}, errTokenWait
+	}
+	defer a.tokenChecks.Release(1)
 	var (
 		claims jwt.Claims
 		byName map[string]any

@@ -51,6 +51,25 @@ func TestPasswordChecksAreLimited(t *testing.T) {
 	})
 }
 
+func TestTokenChecksAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := must(open(sasltest.NewProvider(t).Config()))
+		check := func(headerBytes int, want string) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			e, _ := a.Begin(sasl.OAuthBearer)
+			_, _, f := e.Step(ctx, nil, sasltest.Bearer("", strings.Repeat("e", headerBytes)+".e30."))
+			if f == nil || !strings.Contains(f.Reason, want) {
+				t.Errorf("header of %d bytes: %+v, want %q", headerBytes, f, want)
+			}
+		}
+		check(2048, "not a JSON Web Token")
+		a.OccupyCores()
+		check(2048, "while other tokens were checked")
+		check(2049, "has 2049 bytes, limit 2048")
+	})
+}
+
 // Without the password, every login fails within two steps. In the second message, NONCE is replaced by the server's
 // nonce, so that the proof is checked too.
 func FuzzMessages(f *testing.F) {

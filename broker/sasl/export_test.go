@@ -5,3 +5,9 @@ func (p *Passwords) OccupyCores() {
 	for p.derivations.TryAcquire(1) {
 	}
 }
+
+// OccupyCores makes all further checks of tokens wait.
+func (a *Authenticator) OccupyCores() {
+	for a.tokenChecks.TryAcquire(1) {
+	}
+}

@@ -52,9 +52,14 @@ type Passwords struct {
 // NewPasswords returns a checker of passwords.
 func NewPasswords(clock env.Clock) *Passwords {
 	return &Passwords{
-		clock: clock, derivations: semaphore.NewWeighted(int64(max(1, runtime.GOMAXPROCS(0)/2))),
+		clock: clock, derivations: halfOfTheCores(),
 		key: []byte(rand.Text()), verified: map[string]time.Time{},
 	}
+}
+
+// halfOfTheCores returns a limit for work that clients can cause before their login.
+func halfOfTheCores() *semaphore.Weighted {
+	return semaphore.NewWeighted(int64(max(1, runtime.GOMAXPROCS(0)/2)))
 }
 
 // Check returns nil if the password matches the user's credential for SCRAM-SHA-512, or for SCRAM-SHA-256 if the user

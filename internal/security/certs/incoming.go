@@ -10,6 +10,9 @@ import (
 // take 20 MiB and 100 ms to parse. A chain of four certificates with 4096-bit RSA keys has about 6 KiB.
 const handshakeBytesMax = 16 << 10
 
+// smallHelloBytes is the size up to which the first message of a client is parsed without a turn.
+const smallHelloBytes = 4 << 10
+
 var errTooLarge = fmt.Errorf("the client has sent more than %d bytes in the TLS handshake: use fewer or smaller certificates", handshakeBytesMax)
 
 // incomingConn is an accepted connection. It limits the work that a client can cause before it is authenticated.
@@ -70,7 +73,7 @@ func (c *incomingConn) Read(p []byte) (int, error) {
 	}
 	l.endTurn()
 	n, err := c.Conn.Read(p[:min(len(p), handshakeBytesMax-l.received)])
-	if l.received += n; err == nil && l.hasHello {
+	if l.received += n; err == nil && (l.hasHello || l.received > smallHelloBytes) {
 		err = l.takeTurn()
 	}
 	if err != nil {

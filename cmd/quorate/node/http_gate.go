@@ -88,10 +88,7 @@ func (g *httpGate) logIn(ctx context.Context, im *image.Image, login inspect.Log
 			claimed.Principal = security.UserPrefix + failure.User
 		}
 		g.audit.LoginRefused(claimed, mechanism, failure.Reason)
-		select {
-		case <-delayed:
-		case <-ctx.Done():
-		}
+		<-delayed // also after the end of ctx: a client that has closed its half of the connection still receives the answer
 		return false
 	}
 	v.Caller.Principal, v.Login = security.UserPrefix+login.User, login

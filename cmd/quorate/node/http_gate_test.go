@@ -7,10 +7,16 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/quorate/quorate/broker/sasl"
+	"github.com/quorate/quorate/cmd/quorate/console"
+	"github.com/quorate/quorate/cmd/quorate/inspect"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/security/acl"
 )
@@ -65,4 +71,16 @@ func TestHTTPFloodReplacesOnlyItsOwnIdleConnections(t *testing.T) {
 	if probe.closed || busy.closed || !idle.closed || request.Err() != context.Canceled || len(conns.open) != httpConnectionsMax {
 		t.Errorf("closed: probe %v, busy %v, idle %v (%v); %d are open", probe.closed, busy.closed, idle.closed, request.Err(), len(conns.open))
 	}
+}
+
+func TestHalfClosedConnectionDoesNotShortenAFailedLogin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		g, began := &httpGate{passwords: sasl.NewPasswords(env.OS("").Clock)}, time.Now()
+		ok := g.logIn(ctx, image.Empty(), inspect.Login{User: "eve"}, &console.Viewer{})
+		if took := time.Since(began); ok || took != httpFailureDelay {
+			t.Errorf("got %v after %v, want false after %v", ok, took, httpFailureDelay)
+		}
+	})
 }

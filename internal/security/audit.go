@@ -58,15 +58,15 @@ type source struct{ kind, principal, result string }
 // eventKey contains the fields that are equal in the repetitions of an event.
 type eventKey struct {
 	source
-	peer, request string
-	action        acl.Action
+	listener, peer, request string
+	action                  acl.Action
 }
 
 // event is one line of the audit log.
 type event struct {
 	eventKey
-	listener, clientID, rule, detail, requestID string
-	count                                       int
+	clientID, rule, detail, requestID string
+	count                             int
 }
 
 // NewAudit returns an audit log that writes to logger, whatever the level of the logger is. If allowed is true, it also
@@ -118,8 +118,8 @@ func (a *Audit) decided(c Caller, request string, action acl.Action, d acl.Decis
 }
 
 func newEvent(kind, result string, c Caller, request, rule string) event {
-	key := eventKey{source: source{kind, shorten(c.Principal), result}, peer: c.Host(), request: shorten(request)}
-	return event{eventKey: key, listener: c.Listener, clientID: shorten(c.ClientID), rule: shorten(rule), count: 1}
+	key := eventKey{source: source{kind, shorten(c.Principal), result}, listener: c.Listener, peer: c.Host(), request: shorten(request)}
+	return event{eventKey: key, clientID: shorten(c.ClientID), rule: shorten(rule), count: 1}
 }
 
 func shorten(text string) string {

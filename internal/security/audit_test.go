@@ -57,6 +57,15 @@ func TestAuditWritesRepetitionsAfterAMinute(t *testing.T) {
 	})
 }
 
+func TestAuditSeparatesListeners(t *testing.T) {
+	a, lines := recordAudit(t)
+	a.Refused(Caller{Listener: "HTTP"}, "TLS handshake", "plain text")
+	a.Refused(Caller{Listener: "RAFT"}, "TLS handshake", "unknown authority")
+	if len(*lines) != 2 {
+		t.Errorf("%+v, want one line for each listener", *lines)
+	}
+}
+
 // Different events cause a bounded number of bounded lines. The flood of one principal hides neither the refusals of
 // others nor successful changes.
 func TestAuditLimitsDifferentEvents(t *testing.T) {

@@ -173,6 +173,6 @@ func (c *conn) stopReading() { c.nc.SetReadDeadline(c.s.clock.Now().Add(-time.Se
 
 // warn logs why the connection is closed. It logs each reason at most once per warnInterval for each client address.
 func (c *conn) warn(reason string, args ...any) {
-	c.s.warnings.Warn(reason+addressOf(c.nc), "kafka connection closed",
+	c.s.warnings.Warn(reason+c.source.network.String(), "kafka connection closed",
 		append([]any{"peer", c.peer, "client", c.software, "reason", reason}, args...)...)
 }

@@ -64,7 +64,7 @@ func (s *Server) admit(ctx context.Context, ln Listener, nc net.Conn) {
 	c := newConn(ctx, s, ln, nc)
 	c.rejectAfter = s.quotas.Connect(s.backend.Metadata.Image(), c.caller.Address)
 	if reason := s.add(c); reason != "" {
-		s.warnings.Warn(reason+addressOf(nc), "kafka connection refused", "peer", c.peer, "reason", reason,
+		s.warnings.Warn(reason+c.source.network.String(), "kafka connection refused", "peer", c.peer, "reason", reason,
 			"connectionsMax", s.cfg.ConnectionsMax, "connectionsPerAddressMax", s.cfg.ConnectionsPerAddressMax)
 		c.close(reason)
 		return

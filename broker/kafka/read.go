@@ -293,7 +293,7 @@ func (c *conn) malformed(h header, err error) string {
 // unserved logs that a request cannot be answered, because this broker does not know the format of the response. It
 // returns the reason for closing the connection.
 func (c *conn) unserved(h header, reason string) string {
-	c.s.warnings.Warn(reason+apiName(h.key)+addressOf(c.nc), "kafka connection closed", "peer", c.peer, "client", c.software, "reason", reason,
+	c.s.warnings.Warn(reason+apiName(h.key)+c.source.network.String(), "kafka connection closed", "peer", c.peer, "client", c.software, "reason", reason,
 		"api", apiName(h.key), "version", h.version)
 	return reason
 }

@@ -2,12 +2,16 @@ package loglimit
 
 import (
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 )
 
 // keysMax is the maximum number of different keys that are logged in one interval.
 const keysMax = 256
+
+// textBytesMax limits each text in a line, because it may come from a peer.
+const textBytesMax = 1024
 
 // overflow replaces the key of an event if its key is new and the Logger already has keysMax keys.
 const overflow = "\x00overflow"
@@ -35,11 +39,17 @@ func New(logger *slog.Logger, now func() time.Time, interval time.Duration) *Log
 }
 
 // Warn logs a warning, unless a warning with the same key was logged less than one interval ago. The key should
-// identify the kind of event and the peer.
+// identify the kind of event and the peer. Long strings among args are shortened.
 func (l *Logger) Warn(key, msg string, args ...any) {
 	left, ok := l.Allow(key)
 	if !ok {
 		return
+	}
+	args = slices.Clone(args)
+	for i, arg := range args {
+		if text, ok := arg.(string); ok && len(text) > textBytesMax {
+			args[i] = text[:textBytesMax] + "..."
+		}
 	}
 	if left > 0 {
 		args = append(args, "repeated", left)

@@ -47,3 +47,11 @@ func TestRecurringEventIsLoggedOnceInAnInterval(t *testing.T) {
 		t.Errorf("%d lines for a new key after the interval, want 1", n)
 	}
 }
+
+func TestLongTextsAreShortened(t *testing.T) {
+	var out bytes.Buffer
+	loglimit.New(slog.New(slog.NewTextHandler(&out, nil)), time.Now, time.Minute).Warn("a", "refused", "clientId", strings.Repeat("x", 1<<15))
+	if n := strings.Count(out.String(), "x"); n != 1024 {
+		t.Errorf("the line contains %d bytes of the text, want 1024", n)
+	}
+}

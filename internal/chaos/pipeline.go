@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -96,17 +97,7 @@ func (p *Pipeline) member(ctx context.Context, id string) error {
 		if err := s.Begin(); err != nil {
 			return err
 		}
-		fetches.EachRecord(func(r *kgo.Record) {
-			s.Produce(context.Background(), &kgo.Record{Topic: p.to, Key: []byte(place(r.Partition, r.Offset)), Value: r.Value}, nil)
-		})
-		end := kgo.TryCommit
-		if n%abortEvery == 0 {
-			end = kgo.TryAbort
-			p.note(s.Client().Flush(ctx)) // otherwise the client discards the records before it sends them
-		}
-		ending, cancel := context.WithTimeout(context.Background(), endWait)
-		committed, err := s.End(ending, end)
-		cancel()
+		committed, err := p.copy(s, fetches, n%abortEvery != 0)
 		if err != nil {
 			return err
 		}
@@ -115,6 +106,24 @@ func (p *Pipeline) member(ctx context.Context, id string) error {
 		}
 	}
 	return nil
+}
+
+// copy produces the copies of records and ends the transaction. It aborts unless commit is true and all copies were written.
+func (p *Pipeline) copy(s *kgo.GroupTransactSession, fetches kgo.Fetches, commit bool) (committed bool, err error) {
+	var failed atomic.Bool
+	fetches.EachRecord(func(r *kgo.Record) {
+		s.Produce(context.Background(), &kgo.Record{Topic: p.to, Key: []byte(place(r.Partition, r.Offset)), Value: r.Value}, func(_ *kgo.Record, err error) {
+			if p.note(err); err != nil {
+				failed.Store(true)
+			}
+		})
+	})
+	ctx, cancel := context.WithTimeout(context.Background(), endWait)
+	defer cancel()
+	if err := s.Client().Flush(ctx); err != nil { // also before an abort, so that the log contains aborted records
+		return false, err
+	}
+	return s.End(ctx, kgo.TransactionEndTry(commit && !failed.Load()))
 }
 
 // Finish waits until all records of the input topic are copied, stops the members, and checks that each record was

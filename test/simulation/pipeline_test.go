@@ -32,3 +32,20 @@ func TestPipelineStopsInATransactionThatCannotEnd(t *testing.T) {
 		pipeline.Stop()
 	})
 }
+
+// franz-go commits a transaction even if it has given up on some of its records. That would look like lost records.
+func TestPipelineAbortsAfterAFailedRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := quoratetest.New(t, quoratetest.Brokers(1))
+		c.CreateTopic("orders", 1)
+		c.Produce("orders", "first")
+		pipeline := chaos.StartPipeline(c.Access(), "orders", "copies", 1)
+		<-time.After(20 * time.Second) // the copy fails, because its topic does not exist
+		c.CreateTopic("copies", 1)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := pipeline.Finish(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+}

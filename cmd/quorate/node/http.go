@@ -104,6 +104,8 @@ func serveHTTP(ctx context.Context, listener net.Listener, handler http.Handler,
 		ReadHeaderTimeout: httpHeaderTimeout, ReadTimeout: httpReadTimeout,
 		WriteTimeout: httpWriteTimeout, IdleTimeout: httpIdleTimeout, MaxHeaderBytes: httpHeaderBytesMax,
 		ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
+		// OPTIONS * must pass the gate like every other request.
+		DisableGeneralOptionsHandler: true,
 	}
 	stopped := make(chan struct{})
 	go func() {

@@ -49,7 +49,9 @@ func (g *httpGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuseHTTP(w, http.StatusForbidden, err.Error())
 		return
 	}
-	if !rights.Open {
+	if rights.Open {
+		w.Header().Set("Connection", "close") // otherwise any peer could use all cores with pipelined requests
+	} else {
 		conn.busy.Store(true)
 		defer conn.busy.Store(false)
 	}

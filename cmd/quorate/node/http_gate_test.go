@@ -46,6 +46,9 @@ func TestHTTPRightsOfTheAnonymousUser(t *testing.T) {
 		if w.Code != c.code || !strings.Contains(w.Body.String(), c.body) {
 			t.Errorf("%+v: %d %q", c, w.Code, w.Body)
 		}
+		if c.superUser != security.Anonymous && w.Header().Get("Connection") != "close" {
+			t.Errorf("%+v: the connection of a peer without rights stays open", c)
+		}
 	}
 }
 

@@ -125,6 +125,7 @@ func (c *conn) handshake() string {
 	}
 	c.stream = stream
 	if c.listener.SASL != nil {
+		certs.BeginLogin(c.ctx, stream)
 		return "" // the principal comes from SASL, also if the client has a certificate (KIP-684)
 	}
 	peer := certs.PeerOf(stream)
@@ -148,6 +149,7 @@ func (c *conn) refuseHandshake(why string) (reason string) {
 func (c *conn) completeLogin(principal, mechanism string) {
 	c.caller.Principal, c.login = principal, login{state: loggedIn, mechanism: mechanism}
 	c.loginTimer.Stop()
+	certs.EndLogin(c.stream)
 	if !c.s.addUser(c, principal) {
 		c.warn(reasonTooManyOfUser, "principal", principal, "connectionsMax", c.s.cfg.ConnectionsMax, "action", "reuse connections, or raise max.connections")
 		c.close(reasonTooManyOfUser)

@@ -60,9 +60,9 @@ func (s *Store) accept(ctx context.Context, raw net.Conn, onHello func()) (net.C
 		default:
 			config.ClientAuth = tls.RequireAnyClientCert
 		}
-		limits := &handshakeLimits{ctx: ctx, turns: s.turns}
-		incoming.limits = limits
-		defer func() { limits.endTurn(); incoming.limits = nil }()
+		limits := &handshakeLimits{meter: s.newMeter(ctx, raw)}
+		incoming.handshake = limits
+		defer func() { limits.endTurn(); incoming.handshake = nil }()
 		config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			onHello()
 			limits.hasHello = true

@@ -292,3 +292,23 @@ func TestHandshakeTimesOutWhileItWaitsForATurn(t *testing.T) {
 		wantError(t, "the server", accepted.err, "took more than 5s")
 	})
 }
+
+func TestLargeLoginsAreDelayed(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		dialed, accepted := r.connect(r.Store(t, certstest.Broker(2)), r.Store(t, certstest.Broker(1)), certs.Broker(1))
+		must(io.CopyN(io.Discard, accepted.conn, 1))
+		check := func(size int64, want time.Duration) {
+			began := time.Now()
+			go dialed.conn.Write(make([]byte, size))
+			must(io.CopyN(io.Discard, accepted.conn, size))
+			if got := time.Since(began).Truncate(time.Millisecond); got != want {
+				t.Errorf("%d bytes took %v, want %v", size, got, want)
+			}
+		}
+		certs.BeginLogin(t.Context(), accepted.conn)
+		check(4000, 0)
+		check(256<<10, 500*time.Millisecond)
+		certs.EndLogin(accepted.conn)
+		check(256<<10, 0)
+	})
+}

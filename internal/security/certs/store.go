@@ -24,7 +24,9 @@ type Store struct {
 	trust    atomic.Pointer[trust]
 	failures atomic.Int64
 	// turns limits the incoming handshakes of this store to half of the cores, so that they do not delay heartbeats.
-	turns chan struct{}
+	turns *fairSemaphore
+	// excess has one permit. A connection holds it while its bytes are delayed (see meter).
+	excess *fairSemaphore
 
 	reloading sync.Mutex // held during a reload; protects the next three fields
 	failed    bool       // the previous reload has failed
@@ -42,7 +44,7 @@ func Open(cfg Config) (*Store, error) {
 	if isNode(cfg.Node) && (cfg.Names.ClusterID == "" || cfg.ClientAuth != AuthRequired) {
 		return nil, errors.New("certs: the store of a node needs Names.ClusterID and AuthRequired")
 	}
-	s := &Store{cfg: cfg, conns: map[*conn]struct{}{}, turns: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+	s := &Store{cfg: cfg, conns: map[*conn]struct{}{}, turns: newFairSemaphore(max(1, runtime.GOMAXPROCS(0)/2)), excess: newFairSemaphore(1)}
 	t, err := readTrust(cfg.Env.FS, cfg.Files, nil)
 	if err != nil {
 		return nil, err

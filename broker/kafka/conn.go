@@ -173,7 +173,7 @@ func (c *conn) close(reason string) {
 // stopReading makes the reader stop before the next request. It is called when the server shuts down.
 func (c *conn) stopReading() { c.nc.SetReadDeadline(c.s.clock.Now().Add(-time.Second)) }
 
-// warn logs why the connection is closed. It logs each reason at most once per warnInterval for each client address.
+// warn logs why the connection is closed. It logs each reason at most once per warnInterval for each IPv4 address or IPv6 prefix.
 func (c *conn) warn(reason string, args ...any) {
 	c.s.warnings.Warn(reason+c.source.network.String(), "kafka connection closed",
 		append([]any{"peer", c.peer, "client", c.software, "reason", reason}, args...)...)

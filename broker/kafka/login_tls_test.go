@@ -46,6 +46,29 @@ func TestFranzLogsIn(t *testing.T) {
 	}, shortSessions, func(s *loginSetup) { s.tls = certs.AuthNone })
 }
 
+func TestReadsAreDelayedOnlyBeforeTheLogin(t *testing.T) {
+	withLogins(t, func(t *testing.T, r *loginRig) {
+		cl := franz(t, r.rig, kgo.SASL(plain.Auth{User: "eve", Pass: "eve's password"}.AsMechanism()),
+			kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return r.network.Dial(ctx, address) }),
+			kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		var took time.Duration
+		for range 2 { // the first record waits for the login
+			began := time.Now()
+			if err := cl.ProduceSync(within(t), &kgo.Record{Topic: "t", Value: make([]byte, 64<<10)}).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+			took = time.Since(began)
+		}
+		if took != 0 {
+			t.Errorf("a record after the login took %v", took)
+		}
+		w, began := r.dial(), time.Now()
+		if w.write(make([]byte, 16<<10)); !w.isClosed() || time.Since(began) == 0 {
+			t.Error("16 KiB before the login were not delayed")
+		}
+	}, func(s *loginSetup) { s.tls = certs.AuthNone })
+}
+
 func onlyTLS(auth certs.ClientAuth) func(*loginSetup) {
 	return func(s *loginSetup) { s.sasl, s.tls = nil, auth }
 }

@@ -19,7 +19,7 @@ type Authenticator struct {
 	clock     env.Clock
 	keys      *keySet // nil unless OAUTHBEARER is enabled
 	passwords *Passwords
-	// tokenChecks limits the concurrent checks of tokens. A forged token can take milliseconds.
+	// tokenChecks limits the concurrent checks of tokens. Checking a forged token can take milliseconds.
 	tokenChecks *semaphore.Weighted
 }
 
@@ -28,7 +28,7 @@ func Open(ctx context.Context, cfg Config, e *env.Env, log *slog.Logger) (*Authe
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	a := &Authenticator{cfg: cfg, clock: e.Clock, passwords: NewPasswords(e.Clock), tokenChecks: halfOfTheCores()}
+	a := &Authenticator{cfg: cfg, clock: e.Clock, passwords: NewPasswords(e.Clock), tokenChecks: newLoginSemaphore()}
 	if slices.Contains(cfg.Mechanisms, OAuthBearer) {
 		var err error
 		if a.keys, err = openKeySet(ctx, cfg.Tokens, e, log); err != nil {

@@ -93,7 +93,7 @@ func (a *Authenticator) verify(ctx context.Context, encoded string) (token, erro
 	if err != nil {
 		return token{}, err
 	}
-	if a.tokenChecks.Acquire(ctx, 1) != nil { // only now, because find may wait for the provider
+	if a.tokenChecks.Acquire(ctx, 1) != nil { // no permit is held during find, which may wait for the provider
 		return token{}, errTokenWait
 	}
 	defer a.tokenChecks.Release(1)

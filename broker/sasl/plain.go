@@ -52,13 +52,13 @@ type Passwords struct {
 // NewPasswords returns a checker of passwords.
 func NewPasswords(clock env.Clock) *Passwords {
 	return &Passwords{
-		clock: clock, derivations: halfOfTheCores(),
+		clock: clock, derivations: newLoginSemaphore(),
 		key: []byte(rand.Text()), verified: map[string]time.Time{},
 	}
 }
 
-// halfOfTheCores returns a limit for work that clients can cause before their login.
-func halfOfTheCores() *semaphore.Weighted {
+// newLoginSemaphore returns a semaphore with one permit for every two cores.
+func newLoginSemaphore() *semaphore.Weighted {
 	return semaphore.NewWeighted(int64(max(1, runtime.GOMAXPROCS(0)/2)))
 }
 

@@ -14,8 +14,8 @@ import (
 // transactionWait is the time after which the coordinator aborts a transaction.
 const transactionWait = 10 * time.Second
 
-// endWait limits the wait for the end of a transaction, so that a member also stops if the cluster does not recover.
-const endWait = 3 * transactionWait
+// endTransactionTimeout limits the wait for the end of a transaction, so that a member also stops if the cluster does not recover.
+const endTransactionTimeout = 3 * transactionWait
 
 // abortEvery is the number of transactions of which a member aborts one.
 const abortEvery = 8
@@ -110,20 +110,20 @@ func (p *Pipeline) member(ctx context.Context, id string) error {
 
 // copy produces the copies of records and ends the transaction. It aborts unless commit is true and all copies were written.
 func (p *Pipeline) copy(s *kgo.GroupTransactSession, fetches kgo.Fetches, commit bool) (committed bool, err error) {
-	var failed atomic.Bool
+	var written atomic.Int64
 	fetches.EachRecord(func(r *kgo.Record) {
 		s.Produce(context.Background(), &kgo.Record{Topic: p.to, Key: []byte(place(r.Partition, r.Offset)), Value: r.Value}, func(_ *kgo.Record, err error) {
-			if p.note(err); err != nil {
-				failed.Store(true)
+			if p.note(err); err == nil {
+				written.Add(1)
 			}
 		})
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), endWait)
+	ctx, cancel := context.WithTimeout(context.Background(), endTransactionTimeout)
 	defer cancel()
 	if err := s.Client().Flush(ctx); err != nil { // also before an abort, so that the log contains aborted records
 		return false, err
 	}
-	return s.End(ctx, kgo.TransactionEndTry(commit && !failed.Load()))
+	return s.End(ctx, kgo.TransactionEndTry(commit && written.Load() == int64(fetches.NumRecords())))
 }
 
 // Finish waits until all records of the input topic are copied, stops the members, and checks that each record was

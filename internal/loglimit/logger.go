@@ -39,7 +39,7 @@ func New(logger *slog.Logger, now func() time.Time, interval time.Duration) *Log
 }
 
 // Warn logs a warning, unless a warning with the same key was logged less than one interval ago. The key should
-// identify the kind of event and the peer. Long strings among args are shortened.
+// identify the kind of event and the peer. Long strings and errors among args are shortened.
 func (l *Logger) Warn(key, msg string, args ...any) {
 	left, ok := l.Allow(key)
 	if !ok {
@@ -47,6 +47,9 @@ func (l *Logger) Warn(key, msg string, args ...any) {
 	}
 	args = slices.Clone(args)
 	for i, arg := range args {
+		if err, ok := arg.(error); ok {
+			arg = err.Error()
+		}
 		if text, ok := arg.(string); ok && len(text) > textBytesMax {
 			args[i] = text[:textBytesMax] + "..."
 		}

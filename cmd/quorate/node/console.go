@@ -36,7 +36,7 @@ func (o RunOptions) listenHTTP(ctx context.Context) (listener net.Listener, err 
 		if o.audit != nil {
 			o.audit.Refused(caller, "TLS handshake", err.Error())
 		} else {
-			warnings.Warn(caller.Host(), "TLS handshake failed", "listener", HTTPListener, "peer", peer.String(), "error", err)
+			warnings.Warn(security.HostRange(caller.Address).String(), "TLS handshake failed", "listener", HTTPListener, "peer", peer.String(), "error", err)
 		}
 	}), nil
 }

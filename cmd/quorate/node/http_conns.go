@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quorate/quorate/internal/security"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // httpConns holds the connections of the HTTP listener. At httpConnectionsMax, a new connection replaces an old one. If
@@ -48,6 +49,7 @@ func (cs *httpConns) collector() prometheus.Collector {
 func (cs *httpConns) add(ctx context.Context, conn net.Conn) context.Context {
 	c := &httpConn{conn: conn, host: security.HostRange(security.AddressOf(conn.RemoteAddr()))}
 	ctx, c.cancel = context.WithCancel(context.WithValue(ctx, connKey{}, c))
+	certs.BeginLogin(ctx, conn) // never ended, because each request has its own login
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if cs.open = append(cs.open, c); len(cs.open) > httpConnectionsMax {

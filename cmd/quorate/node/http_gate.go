@@ -90,7 +90,7 @@ func (g *httpGate) logIn(ctx context.Context, im *image.Image, login inspect.Log
 			claimed.Principal = security.UserPrefix + failure.User
 		}
 		g.audit.LoginRefused(claimed, mechanism, failure.Reason)
-		<-delayed // also after the end of ctx: a client that has closed its half of the connection still receives the answer
+		<-delayed // ignores ctx: a client can cancel it with a half-close and still read the response
 		return false
 	}
 	v.Caller.Principal, v.Login = security.UserPrefix+login.User, login

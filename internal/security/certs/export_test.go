@@ -1,8 +1,8 @@
 package certs
 
-// TakeAllTurns makes all later incoming handshakes wait.
-func (s *Store) TakeAllTurns() {
-	for range cap(s.turns.permits) {
-		s.turns.permits <- struct{}{}
+// TakeAllPermits makes all later incoming handshakes wait.
+func (s *Store) TakeAllPermits() {
+	for range cap(s.cores.permits) {
+		s.cores.permits <- struct{}{}
 	}
 }

@@ -9,7 +9,7 @@ import (
 // queues is the number of queues of a fairSemaphore. Two hosts share a queue with the probability 1/queues.
 const queues = 128
 
-// fairSemaphore is a semaphore that serves hosts in turn, however many callers wait for each host (stochastic fairness
+// fairSemaphore is a semaphore that serves hosts round-robin, however many callers wait for each host (stochastic fairness
 // queueing, McKenney 1990). Only the first caller of each queue waits for a permit.
 type fairSemaphore struct {
 	permits chan struct{}

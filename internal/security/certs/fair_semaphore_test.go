@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestOneHostCannotDelayAnother(t *testing.T) {
+func TestHostsAreServedRoundRobin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		flooding, other := netip.MustParsePrefix("192.0.2.1/32"), netip.MustParsePrefix("192.0.2.2/32")
 		s := newFairSemaphore(1)

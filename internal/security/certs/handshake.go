@@ -60,22 +60,22 @@ func (s *Store) accept(ctx context.Context, raw net.Conn, onHello func()) (net.C
 		default:
 			config.ClientAuth = tls.RequireAnyClientCert
 		}
-		limits := &handshakeLimits{meter: s.newMeter(ctx, raw)}
+		limits := &handshakeLimits{readThrottle: s.newReadThrottle(ctx, raw)}
 		incoming.handshake = limits
-		defer func() { limits.endTurn(); incoming.handshake = nil }()
+		defer func() { limits.releasePermit(); incoming.handshake = nil }()
 		config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			onHello()
 			limits.hasHello = true
-			return nil, limits.takeTurn()
+			return nil, limits.acquirePermit()
 		}
 		config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return &c.own.pair, limits.takeTurn() // a HelloRetryRequest has ended the first turn
+			return &c.own.pair, limits.acquirePermit() // sending a HelloRetryRequest releases the permit
 		}
 		config.VerifyConnection = func(state tls.ConnectionState) error {
 			if len(state.PeerCertificates) == 0 && config.ClientAuth != tls.RequireAnyClientCert {
 				return nil
 			}
-			if err := limits.takeTurn(); err != nil {
+			if err := limits.acquirePermit(); err != nil {
 				return err
 			}
 			return c.identify(state.PeerCertificates)

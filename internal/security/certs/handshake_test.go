@@ -284,10 +284,10 @@ func TestSilentConnectionsDoNotBlockOthers(t *testing.T) {
 	})
 }
 
-func TestHandshakeTimesOutWhileItWaitsForATurn(t *testing.T) {
+func TestHandshakeTimesOutWhileItWaitsForAPermit(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *rig) {
 		server := r.Store(t, certstest.Broker(1))
-		server.TakeAllTurns()
+		server.TakeAllPermits()
 		_, accepted := r.connect(r.Store(t, certstest.Broker(2)), server, certs.Broker(1))
 		wantError(t, "the server", accepted.err, "took more than 5s")
 	})

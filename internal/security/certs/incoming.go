@@ -16,10 +16,12 @@ import (
 const (
 	// handshakeBytesMax limits a handshake. A chain of four certificates with 4096-bit RSA keys has about 6 KiB.
 	handshakeBytesMax = 16 << 10
-	// ordinaryBytes is enough for most handshakes and for most logins. They are read without a delay.
-	ordinaryBytes = 4 << 10
+	// undelayedBytes is the number of bytes of a handshake or login that are read without a delay. Most need fewer.
+	undelayedBytes = 4 << 10
 	// excessBytesPerSecond limits all further bytes, for all clients of a store together.
 	excessBytesPerSecond = 512 << 10
+	// readBytesMax limits one read, and so the time for which one host delays the others.
+	readBytesMax = 2 << 10
 )
 
 var errTooLarge = fmt.Errorf("the client has sent more than %d bytes in the TLS handshake: use fewer or smaller certificates", handshakeBytesMax)
@@ -29,15 +31,15 @@ type incomingConn struct {
 	net.Conn
 	first     []byte           // bytes that were already read; Read returns them again
 	handshake *handshakeLimits // nil except during a TLS handshake
-	login     *meter           // nil except between BeginLogin and EndLogin
+	login     *readThrottle    // nil except between BeginLogin and EndLogin
 }
 
 // BeginLogin limits the rate at which a connection of [Store.Accept] is read, until [EndLogin] is called. It is for
-// clients that authenticate after the handshake. ctx ends the delays. Only the goroutine that reads c may call these
-// two functions. They do nothing for a connection without TLS.
+// clients that authenticate after the handshake. ctx ends the delays. Neither function may be called during a read
+// of c. They do nothing for a connection without TLS.
 func BeginLogin(ctx context.Context, c net.Conn) {
 	if c, ok := c.(*conn); ok {
-		c.NetConn().(*incomingConn).login = c.store.newMeter(ctx, c)
+		c.NetConn().(*incomingConn).login = c.store.newReadThrottle(ctx, c)
 	}
 }
 
@@ -64,52 +66,52 @@ func (c *incomingConn) Read(p []byte) (int, error) {
 
 func (c *incomingConn) Write(p []byte) (int, error) {
 	if c.handshake != nil {
-		c.handshake.endTurn()
+		c.handshake.releasePermit()
 	}
 	return c.Conn.Write(p)
 }
 
-// meter counts the bytes of one handshake or login, and delays those beyond ordinaryBytes.
-type meter struct {
+// readThrottle counts the bytes of one handshake or login, and delays those beyond undelayedBytes.
+type readThrottle struct {
 	ctx      context.Context
 	store    *Store
 	host     netip.Prefix
 	received int
 }
 
-func (s *Store) newMeter(ctx context.Context, c net.Conn) *meter {
-	return &meter{ctx: ctx, store: s, host: security.HostRange(security.AddressOf(c.RemoteAddr()))}
+func (s *Store) newReadThrottle(ctx context.Context, c net.Conn) *readThrottle {
+	return &readThrottle{ctx: ctx, store: s, host: security.HostRange(security.AddressOf(c.RemoteAddr()))}
 }
 
-func (m *meter) read(c net.Conn, p []byte) (int, error) {
-	n, err := c.Read(p)
-	m.received += n
-	if excess := min(n, m.received-ordinaryBytes); excess > 0 && m.store.excess.acquire(m.ctx, m.host) {
-		env.Sleep(m.ctx, time.Duration(excess)*time.Second/excessBytesPerSecond)
-		m.store.excess.release()
+func (t *readThrottle) read(c net.Conn, p []byte) (int, error) {
+	n, err := c.Read(p[:min(len(p), readBytesMax)])
+	t.received += n
+	if excess := min(n, t.received-undelayedBytes); excess > 0 && t.store.excess.acquire(t.ctx, t.host) {
+		env.Sleep(t.ctx, time.Duration(excess)*time.Second/excessBytesPerSecond)
+		t.store.excess.release()
 	}
-	if m.ctx.Err() != nil {
+	if t.ctx.Err() != nil {
 		return 0, net.ErrClosed
 	}
 	return n, err
 }
 
 // handshakeLimits is the state of the limits of one handshake. After the client's first message, a handshake computes
-// only while it has one of the store's turns. It has no turn while it waits for the client.
+// only while it has a permit of Store.cores. It has no permit while it waits for the client.
 type handshakeLimits struct {
-	*meter
-	hasHello bool // the client's first message is complete
-	hasTurn  bool
+	*readThrottle
+	hasHello  bool // the client's first message is complete
+	hasPermit bool
 }
 
 func (l *handshakeLimits) read(c net.Conn, p []byte) (int, error) {
 	if l.received == handshakeBytesMax {
 		return 0, errTooLarge
 	}
-	l.endTurn()
-	n, err := l.meter.read(c, p[:min(len(p), handshakeBytesMax-l.received)])
+	l.releasePermit()
+	n, err := l.readThrottle.read(c, p[:min(len(p), handshakeBytesMax-l.received)])
 	if err == nil && l.hasHello {
-		err = l.takeTurn()
+		err = l.acquirePermit()
 	}
 	if err != nil {
 		return 0, err
@@ -117,16 +119,16 @@ func (l *handshakeLimits) read(c net.Conn, p []byte) (int, error) {
 	return n, nil
 }
 
-// takeTurn waits until the handshake has a turn. It returns an error if the handshake has ended.
-func (l *handshakeLimits) takeTurn() error {
-	l.hasTurn = l.hasTurn || l.store.turns.acquire(l.ctx, l.host)
+// acquirePermit waits until the handshake has a permit. It returns an error if the handshake timed out or was canceled.
+func (l *handshakeLimits) acquirePermit() error {
+	l.hasPermit = l.hasPermit || l.store.cores.acquire(l.ctx, l.host)
 	return context.Cause(l.ctx)
 }
 
-// endTurn lets the next handshake compute.
-func (l *handshakeLimits) endTurn() {
-	if l.hasTurn {
-		l.store.turns.release()
-		l.hasTurn = false
+// releasePermit lets the next handshake compute.
+func (l *handshakeLimits) releasePermit() {
+	if l.hasPermit {
+		l.store.cores.release()
+		l.hasPermit = false
 	}
 }

@@ -23,9 +23,9 @@ type Store struct {
 	own      atomic.Pointer[identity]
 	trust    atomic.Pointer[trust]
 	failures atomic.Int64
-	// turns limits the incoming handshakes of this store to half of the cores, so that they do not delay heartbeats.
-	turns *fairSemaphore
-	// excess has one permit. A connection holds it while its bytes are delayed (see meter).
+	// cores limits the incoming handshakes of this store to half of the cores, so that they do not delay heartbeats.
+	cores *fairSemaphore
+	// excess has one permit. A connection holds it while its bytes are delayed (see readThrottle).
 	excess *fairSemaphore
 
 	reloading sync.Mutex // held during a reload; protects the next three fields
@@ -44,7 +44,7 @@ func Open(cfg Config) (*Store, error) {
 	if isNode(cfg.Node) && (cfg.Names.ClusterID == "" || cfg.ClientAuth != AuthRequired) {
 		return nil, errors.New("certs: the store of a node needs Names.ClusterID and AuthRequired")
 	}
-	s := &Store{cfg: cfg, conns: map[*conn]struct{}{}, turns: newFairSemaphore(max(1, runtime.GOMAXPROCS(0)/2)), excess: newFairSemaphore(1)}
+	s := &Store{cfg: cfg, conns: map[*conn]struct{}{}, cores: newFairSemaphore(max(1, runtime.GOMAXPROCS(0)/2)), excess: newFairSemaphore(1)}
 	t, err := readTrust(cfg.Env.FS, cfg.Files, nil)
 	if err != nil {
 		return nil, err

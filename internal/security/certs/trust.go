@@ -14,7 +14,7 @@ import (
 const (
 	// chainMax limits the number of certificates that a peer may send, and so the work that it can cause.
 	chainMax = 8
-	// urisMax limits the URIs among the names of a certificate. A parsed URI takes up to 80 times its encoded size.
+	// urisMax limits the URI subject alternative names of a certificate. A parsed URI takes up to 80 times its encoded size.
 	urisMax = 32
 )
 

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"html/template"
 	"net/http"
+	"reflect"
 	"strconv"
 	"sync"
 	"time"
@@ -154,7 +155,7 @@ func (c *Console) page(name string, v view) http.HandlerFunc {
 		}
 		page, f := c.pages.get(key), c.current(r.Context())
 		page.mu.Lock()
-		if page.facts != f {
+		if c.isOutdated(name, page.facts, f) {
 			page.render(name, c.layout(name, f), v, &query{r, f, &page.memo, c.readFaults(r)})
 		}
 		status, body, etag := page.status, page.body, page.etag
@@ -172,6 +173,15 @@ func (c *Console) page(name string, v view) http.HandlerFunc {
 		w.WriteHeader(status)
 		_, _ = w.Write(body) // the browser may have closed the connection
 	}
+}
+
+// isOutdated reports whether a page that was rendered from old facts must be rendered again. The pages of topics are the
+// largest ones, and change only with the metadata or the layout.
+func (c *Console) isOutdated(name string, old, now *facts) bool {
+	if old != nil && old.maps == now.maps && (name == "topics" || name == "topic") {
+		return !reflect.DeepEqual(c.layout(name, old), c.layout(name, now))
+	}
+	return old != now
 }
 
 func (p *rendered) render(name string, l layout, v view, q *query) {

@@ -45,6 +45,9 @@ func TestDumpAfterRetentionHasCut(t *testing.T) {
 		if err := m.Stop(); err != nil { // removes the newest images from memory
 			t.Fatal(err)
 		}
+		if _, err := dumpAt(t, c, m, requested[0]); err == nil {
+			t.Fatal("the stopped controller has answered")
+		}
 		c.Run(t, m)
 		c.Active(t)
 		refused := 0

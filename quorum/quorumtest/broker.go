@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
@@ -167,13 +168,21 @@ func (c *Cluster) CreateTopic(t testing.TB, name string, partitions, replication
 	return id
 }
 
-// Conn returns a connection to one member, active or not.
+// reconnectWait is longer than the longest pause of the client between two connection attempts.
+const reconnectWait = 2 * time.Second
+
+// Conn returns a connection to one member, active or not. Heartbeats use the same connection, so an attempt may have
+// failed during a restart of the member. Conn then waits for the next one, at most for reconnectWait.
 func (c *Cluster) Conn(t testing.TB, m *Member) *grpc.ClientConn {
 	t.Helper()
 	conn, err := c.Client.Conn(m.Config.GRPCAddress)
 	if err != nil {
 		t.Fatal(err)
 	}
+	ctx, cancel := context.WithTimeout(t.Context(), reconnectWait)
+	defer cancel()
+	conn.WaitForStateChange(ctx, connectivity.Connecting)
+	conn.WaitForStateChange(ctx, connectivity.TransientFailure)
 	return conn
 }
 

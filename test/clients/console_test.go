@@ -74,7 +74,7 @@ func (b *browser) observe(event any) {
 		found = fmt.Sprint(e.ExceptionDetails.Text, " ", e.ExceptionDetails.Exception.Description)
 	case *log.EventEntryAdded:
 		if e.Entry.Level == "error" {
-			found = e.Entry.Text
+			found = e.Entry.Text + " " + e.Entry.URL
 		}
 	case *network.EventRequestWillBeSent:
 		if u, err := url.Parse(e.Request.URL); err != nil || !strings.Contains(b.home, u.Host) {
@@ -195,6 +195,10 @@ func TestConsole(t *testing.T) {
 	leave := franzJoin(t, "billing", "orders", func(value string) { received <- value })
 	for range 3 {
 		<-received
+	}
+	for list, name := range map[string]string{"topics": "orders", "groups": "billing"} { // the console's data can be some seconds old
+		b.open(list)
+		b.wait(fmt.Sprintf(`document.querySelector('a[href="/%s/%s"]')`, list, name))
 	}
 	for path, heading := range map[string]string{
 		"": "Overview", "topics": "Topics", "topics/orders": "orders", "topics/orders/0": "orders-0", "groups": "Groups", "groups/billing": "billing",

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quorate/quorate/broker/coordinator/machine"
+	"github.com/quorate/quorate/fsm/image"
 )
 
 // Partitions is a request of a broker. It adds partitions to a producer's transaction, or with VerifyOnly checks that
@@ -59,26 +60,28 @@ func (t txn) with(now time.Time, all []kmsg.TxnMetadataValueTopic, version int16
 	return t
 }
 
-// addPartitionsToTxn adds partitions for a client. If one of them does not exist, it adds none.
+// addPartitionsToTxn adds partitions for a client. If one of them is internal or does not exist, it adds none.
 func (s *State) addPartitionsToTxn(now time.Time, r *kmsg.AddPartitionsToTxnRequest) (machine.Output, any) {
 	var out machine.Output
 	resp := r.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	var topics []kmsg.TxnMetadataValueTopic
-	missing := false
+	refused := false
 	for _, rt := range r.Topics {
 		topics = append(topics, kmsg.TxnMetadataValueTopic{Topic: rt.Topic, Partitions: rt.Partitions})
 		topic, ok := s.image.TopicByName(rt.Topic)
 		result := kmsg.AddPartitionsToTxnResponseTopic{Topic: rt.Topic}
 		for _, p := range rt.Partitions {
 			item := kmsg.AddPartitionsToTxnResponseTopicPartition{Partition: p, ErrorCode: kerr.OperationNotAttempted.Code}
-			if !ok || p < 0 || int(p) >= topic.Len() {
-				item.ErrorCode, missing = kerr.UnknownTopicOrPartition.Code, true
+			if image.IsInternalTopic(rt.Topic) {
+				item.ErrorCode, refused = kerr.TopicAuthorizationFailed.Code, true
+			} else if !ok || p < 0 || int(p) >= topic.Len() {
+				item.ErrorCode, refused = kerr.UnknownTopicOrPartition.Code, true
 			}
 			result.Partitions = append(result.Partitions, item)
 		}
 		resp.Topics = append(resp.Topics, result)
 	}
-	if missing {
+	if refused {
 		return out, resp
 	}
 	t, err := s.lookup(r.TransactionalID, machine.Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch})

@@ -21,7 +21,7 @@ const (
 
 // Levels of the features in new clusters. Existing clusters get a higher level only by UpdateFeatures.
 const (
-	MetadataVersion    = 2
+	MetadataVersion    = 3
 	GroupVersion       = 1
 	TransactionVersion = 2
 )
@@ -29,6 +29,10 @@ const (
 // SecurityMetadataVersion is the level of metadata.version that adds ACLs, credentials, quotas, and the security
 // protocols of listeners.
 const SecurityMetadataVersion = 2
+
+// DurabilityMetadataVersion is the level of metadata.version that adds the recovery after a power loss, the records of
+// damaged and lost offsets, and the flush settings.
+const DurabilityMetadataVersion = 3
 
 // SupportedFeatures returns the feature levels that this release supports, ordered by name. Every node sends them when
 // it registers. Of all other features, this release supports only level 0, which means "not enabled".

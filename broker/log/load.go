@@ -36,6 +36,9 @@ type Recovered struct {
 	// Lost is the number of offsets from the new log end up to the high watermark in the checkpoint. The log has lost
 	// these records. They were acknowledged to clients and must be fetched again.
 	Lost int64
+	// Unsynced is set if all Lost records were above the recovery point, and the shutdown was not clean. This is normal
+	// after a power loss, because the checkpoint of the high watermarks can reach the disk before the records.
+	Unsynced bool
 }
 
 // load loads the log from its directory.
@@ -52,6 +55,7 @@ func (l *Log) load(clean bool, c checkpointed) (Recovered, error) {
 	}
 	r.LogEndOffset = l.LogEndOffset()
 	r.Lost = max(0, c.high-r.LogEndOffset)
+	r.Unsynced = r.Lost > 0 && !clean && r.LogEndOffset >= c.recovery
 	return r, nil
 }
 

@@ -75,7 +75,7 @@ sim-bugs: ## plant known bugs and measure how many rounds the simulation needs t
 model: ## search small simulated clusters for broken guarantees, about 10 minutes and 4 GB: STATES=20000000 WORLDS=
 	MODEL_STATES='$(STATES)' MODEL_WORLDS='$(WORLDS)' go test ./test/model -run 'TestWorlds|TestPlantedBugs' -v -count 1 -timeout 4h
 
-counts: ## print the numbers of transcripts, guarantees, fuzz targets and searched states
+counts: ## print the numbers of transcripts, rules, fuzz targets and searched states
 	@.ci/counts '$(if $(filter file,$(origin STATES)),300000,$(STATES))'
 
 fuzz: ## run each fuzz target for TIME=60s; FUZZ= selects targets by name

@@ -54,7 +54,7 @@ var KafkaKeys = []struct {
 	{NoEffect, "throttles always measure one second", `alter.log.dirs.replication.quota. replication.quota.`},
 	{NoEffect, "a client may use 10 seconds of its quota at once", `controller.quota. quota.`},
 	{NoEffect, "there is one data directory", `cordoned.log.dirs`},
-	{NoEffect, "waiting requests are not kept in a purgatory", `
+	{NoEffect, "the purgatory removes a request as soon as it is answered", `
 		delete.records.purgatory. fetch.purgatory. producer.purgatory.`},
 	{NoEffect, "only released API versions and features are offered", `unstable.`},
 	{NoEffect, "Kafka has removed this key", `

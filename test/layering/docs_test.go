@@ -96,7 +96,7 @@ func TestRulesHaveTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	data, err := os.ReadFile(filepath.Join(dir, "docs", "guarantees.md"))
+	data, err := os.ReadFile(filepath.Join(dir, "docs", "rules.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,15 +109,15 @@ func TestRulesHaveTests(t *testing.T) {
 		}
 	}
 	for _, problem := range checkRules(string(data), tests) {
-		t.Errorf("docs/guarantees.md: %s", problem)
+		t.Errorf("docs/rules.md: %s", problem)
 	}
-	record, err := os.ReadFile(filepath.Join(dir, "docs", "track-record.md"))
+	methods, err := os.ReadFile(filepath.Join(dir, "docs", "testing.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range testName.FindAllStringSubmatch(string(record), -1) {
+	for _, m := range testName.FindAllStringSubmatch(string(methods), -1) {
 		if !tests[m[1]] {
-			t.Errorf("docs/track-record.md: %s does not exist", m[1])
+			t.Errorf("docs/testing.md: %s does not exist", m[1])
 		}
 	}
 }

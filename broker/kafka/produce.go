@@ -44,7 +44,7 @@ const (
 //   - Errors of the batch, or of the producer's epoch or sequence: see [Partition].AppendAsLeader.
 //
 // The time of the response depends on acks:
-//   - 1: after the append.
+//   - 1: after the append, and after the sync on the leader if flush.messages requires one.
 //   - -1: when the batches of all partitions are replicated, or at the timeout. After a timeout, a partition whose
 //     batch is not replicated yet has the error REQUEST_TIMED_OUT. The batch stays in the log.
 //   - 0: there is no response. After an error the connection is closed.
@@ -128,7 +128,7 @@ func (p *produceCall) topic(t *kmsg.ProduceRequestTopic) {
 	p.topics = append(p.topics, out)
 }
 
-// append appends one batch. With acks=-1 it also adds the batch to p.waiting, unless the batch is already replicated.
+// append appends one batch. It also adds the batch to p.waiting if the response must wait for replicas or a sync.
 func (p *produceCall) append(t image.Topic, in *kmsg.ProduceRequestTopicPartition, out *kmsg.ProduceResponseTopicPartition, index int) error {
 	partition, err := p.s.findPartition(t, in.Partition)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
@@ -154,10 +154,7 @@ func (p *produceCall) append(t image.Topic, in *kmsg.ProduceRequestTopicPartitio
 		return err
 	}
 	out.BaseOffset, out.LogStartOffset, out.LogAppendTime = res.FirstOffset, res.LogStartOffset, res.LogAppendTimeMs
-	if p.acks != acksAll {
-		return nil
-	}
-	done, err := partition.IsReplicated(res.LastOffset+1, res.LeaderEpoch)
+	done, err := p.isComplete(partition, res.LastOffset+1, res.LeaderEpoch)
 	if done || err != nil {
 		return err
 	}
@@ -235,7 +232,23 @@ func (p *produceCall) isReplicated(w *replicating) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return partition.IsReplicated(w.offset, w.epoch)
+	return p.isComplete(partition, w.offset, w.epoch)
+}
+
+// syncedPartition is a [Partition] whose leader may have to sync a batch before it acknowledges acks=1.
+type syncedPartition interface {
+	IsSynced(offset int64, epoch image.LeaderEpoch) (bool, error)
+}
+
+// isComplete reports whether the records below offset are as durable as the acks of the request demand.
+func (p *produceCall) isComplete(partition Partition, offset int64, epoch image.LeaderEpoch) (bool, error) {
+	if p.acks == acksAll {
+		return partition.IsReplicated(offset, epoch)
+	}
+	if synced, ok := partition.(syncedPartition); ok && p.acks == acksLeader {
+		return synced.IsSynced(offset, epoch)
+	}
+	return true, nil
 }
 
 func (p *produceCall) decide(w *replicating, err error) {

@@ -24,7 +24,7 @@ type Appended struct {
 }
 
 // Append appends a batch as the leader: it assigns offsets, sets the leader epoch, and writes the batch in one call. It
-// does not sync, because copies on other brokers make the records durable. If an idempotent producer sends a batch
+// does not wait for a sync; see [Log.AwaitingSync]. If an idempotent producer sends a batch
 // again, Append returns the offsets of the existing batch and appends nothing.
 //
 // Errors: MESSAGE_TOO_LARGE, FENCED_LEADER_EPOCH, OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH. Append may
@@ -107,6 +107,9 @@ func (l *Log) write(records []byte, config *LogConfig, now time.Time) error {
 		l.offsets.Unlock()
 		records = records[n:]
 	}
+	if config := l.config.Load(); config.FlushMessages > 0 || config.FlushInterval > 0 {
+		l.scheduleFlush()
+	}
 	return nil
 }
 
@@ -168,6 +171,9 @@ func (l *Log) roll(now time.Time) error {
 		return err
 	}
 	l.env.At("log.roll.snapshot-taken")
+	if err := l.syncBeforeRoll(); err != nil {
+		return err
+	}
 	next := newSegment(l.dir, l.LogEndOffset(), now)
 	if err := next.create(l.handles); err != nil {
 		return err

@@ -62,6 +62,12 @@ type LogConfig struct {
 	Recompress       bool
 	Codec            recordbatch.Codec
 	CompressionLevel int
+	// FlushMessages is the number of unsynced offsets at which the log is synced (flush.messages). They must not be
+	// acknowledged until then; see [Log.AwaitingSync]. Default 0, which means no limit.
+	FlushMessages int64
+	// FlushInterval is the time after an append at which its sync starts at the latest (flush.ms). Default 0, which means
+	// no limit.
+	FlushInterval time.Duration
 }
 
 // NoCompactionLag means that MaxCompactionLag of [LogConfig] has no effect. It is the longest duration in milliseconds.
@@ -108,6 +114,10 @@ func (c LogConfig) Validate() error {
 		return fmt.Errorf("log: TimestampBeforeMaxMs is %d, must be at least 0", c.TimestampBeforeMaxMs)
 	case c.TimestampAfterMaxMs < 0:
 		return fmt.Errorf("log: TimestampAfterMaxMs is %d, must be at least 0", c.TimestampAfterMaxMs)
+	case c.FlushMessages < 0:
+		return fmt.Errorf("log: FlushMessages is %d, must be at least 0", c.FlushMessages)
+	case c.FlushInterval < 0:
+		return fmt.Errorf("log: FlushInterval is %v, must be at least 0", c.FlushInterval)
 	}
 	return nil
 }

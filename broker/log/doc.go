@@ -26,8 +26,8 @@
 //
 // # Guarantees
 //
-// A batch is written in one call and not synced, because copies on other brokers make it durable. Other changes are
-// synced:
+// A batch is written in one call and not synced, because copies on other brokers make it durable. LogConfig.FlushMessages
+// and LogConfig.FlushInterval sync batches in the background; see [Log.AwaitingSync]. Other changes are synced:
 //
 //   - the topic id, before the first record of a log is written
 //   - a truncation, before new records are appended
@@ -58,6 +58,6 @@
 // # Goroutines
 //
 // [Manager.Run] and [Manager.RunCleaner] work on the caller's goroutine. [Manager.Load] and [Manager.Shutdown] start
-// Config.LoadsMax goroutines and wait for them. An idle log has no goroutine, no timer and no open file: all logs share
+// Config.LoadsMax goroutines and wait for them. The flush settings start goroutines while syncs are due. An idle log has no goroutine, no timer and no open file: all logs share
 // one cache of at most Config.OpenFilesMax open files. All methods may be called from any goroutine.
 package log

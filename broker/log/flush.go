@@ -9,32 +9,84 @@ import (
 func (l *Log) Flush() error { return l.flush(true) }
 
 // flush syncs the segments with data after the recovery point, and then raises the recovery point. It includes the
-// active segment only if withActive is set. It holds no lock while it syncs.
+// active segment only if withActive is set.
 func (l *Log) flush(withActive bool) error {
+	l.flushing.Lock()
+	defer l.flushing.Unlock()
+	for {
+		if outdated, err := l.tryFlush(withActive); !outdated || err != nil {
+			return err
+		}
+	}
+}
+
+// tryFlush is one attempt of flush. It does not hold l.mu while it syncs. outdated reports that the list of segments has
+// changed in the meantime, so that the recovery point could not be raised.
+func (l *Log) tryFlush(withActive bool) (outdated bool, err error) {
 	l.mu.Lock()
 	if err := l.usable(); err != nil {
 		l.mu.Unlock()
-		return err
+		return false, err
 	}
-	cuts, upTo := l.cuts, l.LogEndOffset()
+	cuts, active, upTo := l.cuts, l.active(), l.LogEndOffset()
 	if !withActive {
-		upTo = l.active().base
+		upTo = active.base
 	}
 	work := l.unsynced(upTo)
 	l.mu.Unlock()
 	if upTo <= l.RecoveryPoint() {
-		return nil
+		return false, nil
 	}
-	if err := l.syncAll(work); err != nil {
-		return l.flushFailed(cuts, err)
+	if len(work) == 1 && work[0] == active && l.listed == active {
+		err = l.syncRecords(active)
+	} else {
+		err = l.syncAll(work)
+	}
+	if err != nil {
+		return true, l.flushFailed(cuts, err)
 	}
 	l.env.At("log.flush.synced")
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.cuts == cuts {
-		l.raiseRecovery(upTo)
+	if l.cuts != cuts {
+		return true, nil
 	}
-	return nil
+	list := *l.segments.Load()
+	if upTo > active.base && list[max(0, segmentAt(list, upTo))] != active {
+		return true, nil // the segment was rolled at upTo; recovery would trust it, but its indexes are not synced
+	}
+	if len(work) > 0 {
+		l.listed = work[len(work)-1]
+	}
+	l.raiseRecovery(upTo)
+	return false, nil
+}
+
+// syncRecords syncs new records of the active segment, whose name is already synced. The other files of the segment
+// need no sync, because recovery builds them again from the records.
+func (l *Log) syncRecords(s *segment) error {
+	file, err := l.handles.acquire(&s.log, false)
+	if err != nil {
+		return err
+	}
+	defer l.handles.release(&s.log)
+	if err := file.Sync(); err != nil {
+		return storage("sync", s.path(kindLog), err)
+	}
+	return l.epochs.store()
+}
+
+// syncBeforeRoll syncs the other files of the active segment if the recovery point is already at its end. As soon as the
+// next segment exists, recovery trusts these files, and no later flush includes them.
+func (l *Log) syncBeforeRoll() error {
+	s := l.active()
+	if synced, end := l.syncedAndEnd(); synced < end || !s.onDisk {
+		return nil
+	}
+	if err := s.sync(l.handles, true); err != nil {
+		return err
+	}
+	return l.syncAll(nil)
 }
 
 // unsynced returns the segments with data between the recovery point and an offset.
@@ -101,6 +153,7 @@ func (l *Log) close(keep bool) error {
 	l.reads.Lock()
 	defer l.reads.Unlock()
 	l.closed.Store(true)
+	l.scheduleFlush() // stops the timer
 	for _, s := range *l.segments.Load() {
 		s.close(l.handles)
 	}

@@ -138,6 +138,7 @@ func (m *Manager) Shutdown(epoch image.BrokerEpoch) error {
 		epoch = m.stop.PreviousBrokerEpoch
 	}
 	m.mu.Unlock()
+	m.syncs.stop()
 	logs := m.Logs()
 	errs := make([]error, len(logs), len(logs)+1)
 	m.each(len(logs), func(i int) { errs[i] = logs[i].close(true) })

@@ -44,6 +44,13 @@ type Log struct {
 	// truncations counts the operations that removed records from the end of the log. Protected by mu.
 	truncations int
 
+	// flushing is held during a flush, and locked before mu. The kernel reports a failed write to only one of two
+	// concurrent syncs, so the other one would raise the recovery point.
+	flushing sync.Mutex
+	// listed is the newest segment whose name a flush has synced. Protected by flushing.
+	listed *segment
+	policy flushPolicy
+
 	offsets struct {
 		sync.Mutex
 		start, high, end int64
@@ -61,6 +68,8 @@ type Log struct {
 type host interface {
 	// flushSoon requests a flush of the log up to its active segment, in the background.
 	flushSoon(l *Log)
+	// syncSoon requests a flush of the whole log, in the background. It does not block.
+	syncSoon(l *Log)
 	// lowerRecovery writes the recovery point checkpoint after the log was truncated below its recovery point.
 	// Otherwise the next start would trust new records that are not synced.
 	lowerRecovery(name Name, to int64) error
@@ -85,6 +94,7 @@ func (l *Log) SetConfig(c LogConfig) error {
 		return err
 	}
 	l.config.Store(&c)
+	l.scheduleFlush()
 	return nil
 }
 

@@ -64,6 +64,7 @@ type Manager struct {
 	files   []laterRemoval
 
 	cleaner cleaner
+	syncs   syncQueue
 }
 
 // opening is an entry of Manager.logs. One goroutine opens the log or renames its directory, and then closes the

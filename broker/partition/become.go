@@ -25,7 +25,7 @@ func (e BecomeLeader) step(f *Facts, s State) (State, Effects) {
 	}
 	s.ISR = s.installISR(p, newEpoch)
 	s.assign(f, p)
-	s.Role, s.Leader, s.LogEndOffset = RoleLeader, p.Leader, e.LogEndOffset
+	s.Role, s.Leader, s.LogEndOffset, s.Unsynced = RoleLeader, p.Leader, e.LogEndOffset, e.Unsynced
 	s.learnMinISR(e.MinISR, e.MetadataOffset)
 	s.PartitionEpoch = p.PartitionEpoch
 	if newEpoch {

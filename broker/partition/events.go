@@ -23,7 +23,9 @@ type BecomeLeader struct {
 	// LogEndOffset and HighWatermark are read from the log. HighWatermark is used only if this replica did not lead
 	// before.
 	LogEndOffset, HighWatermark int64
-	Now                         time.Time
+	// Unsynced is the number of offsets before LogEndOffset that wait for a sync.
+	Unsynced int64
+	Now      time.Time
 }
 
 // BecomeFollower contains a partition record that has another leader or no leader. The same record may be applied more
@@ -48,10 +50,12 @@ type MetadataChanged struct {
 // assignment, or its directory failed.
 type Deleted struct{}
 
-// LocalAppend reports that the leader's log has grown.
+// LocalAppend reports that the leader's log has grown, or that more of it is synced.
 type LocalAppend struct {
 	LogEndOffset int64
-	Now          time.Time
+	// Unsynced is the number of offsets before LogEndOffset that wait for a sync.
+	Unsynced int64
+	Now      time.Time
 }
 
 // FollowerFetched reports a fetch request of a follower. The leader has checked that the logs do not diverge. Each

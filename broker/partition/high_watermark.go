@@ -16,7 +16,7 @@ func (s *State) advance(f *Facts, now time.Time) bool {
 	if s.Role != RoleLeader || s.IsUnderMinISR() {
 		return false
 	}
-	candidate := s.LogEndOffset
+	candidate := s.LogEndOffset - s.Unsynced
 	for _, id := range s.ISR.Maximal {
 		if id != f.Self && s.follower(id) < 0 {
 			return false // a member without a known position has fetched nothing
@@ -58,7 +58,7 @@ func (e LocalAppend) step(f *Facts, s State) (State, Effects) {
 	if s.Role != RoleLeader {
 		return s, Effects{}
 	}
-	s.LogEndOffset = e.LogEndOffset
+	s.LogEndOffset, s.Unsynced = e.LogEndOffset, e.Unsynced
 	moved := s.advance(f, e.Now)
 	return s, Effects{HighWatermarkMoved: moved, CompleteWaiters: moved}
 }

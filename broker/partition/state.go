@@ -49,7 +49,10 @@ type State struct {
 	EpochStartOffset int64
 	// LogEndOffset and HighWatermark are set only on the leader. On a follower, only the log contains them.
 	LogEndOffset, HighWatermark int64
-	ISR                         ISR
+	// Unsynced is the number of offsets before LogEndOffset that wait for a sync on the leader (flush.messages). The high
+	// watermark does not advance into them.
+	Unsynced int64
+	ISR      ISR
 	// Followers are the other replicas in the order of Replicas. The list is empty if this replica is a follower.
 	Followers []Follower
 	// Proposals is the number of AlterPartition requests that this replica has created. The last request has this value

@@ -44,6 +44,9 @@ func (s State) String() string {
 		fmt.Fprintf(&b, "(%d until %d)", a.MinISR, a.MetadataOffset)
 	}
 	fmt.Fprintf(&b, " start=%d leo=%d hw=%d %v", s.EpochStartOffset, s.LogEndOffset, s.HighWatermark, s.ISR)
+	if s.Unsynced > 0 {
+		fmt.Fprintf(&b, " unsynced=%d", s.Unsynced)
+	}
 	for _, r := range s.Followers {
 		fmt.Fprintf(&b, " %v", r)
 	}

@@ -55,7 +55,7 @@ func (a *answer) add(p *followed, r *FetchResult) {
 		a.entries, a.touched = append(a.entries, p.entry), append(a.touched, p)
 	}
 	e := p.entry
-	e.Error, e.Records = r.Error, r.Records
+	e.Error, e.Records, e.Sync = r.Error, r.Records, r.Sync
 	e.HighWatermark, e.LogStartOffset, e.LogEndOffset = r.HighWatermark, r.LogStartOffset, r.LogEndOffset
 	if d := r.Diverging; d != nil {
 		epoch, end := int32(d.Epoch), d.EndOffset

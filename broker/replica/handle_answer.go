@@ -23,7 +23,7 @@ func (f *fetcher) use(answered int64, e *brokerpb.FetchedPartition) {
 	if p == nil || p.status != StatusFetching || !p.sent || p.sentIn > answered {
 		return
 	}
-	p.leaderEnd = e.GetLogEndOffset()
+	p.leaderEnd, p.leaderSyncs = e.GetLogEndOffset(), e.GetSync()
 	switch {
 	case e.GetError() != nil:
 		f.refused(p, e)

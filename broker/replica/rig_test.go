@@ -33,6 +33,8 @@ type hosted struct {
 	// refuse contains the errors of the next reads, one for each. If sticky is set, the last one is repeated.
 	refuse []controllerpb.ErrorCode
 	sticky bool
+	// sync is set if the leader has flush.messages=1.
+	sync bool
 }
 
 // leader is a broker that leads partitions.
@@ -83,7 +85,7 @@ func (l *leader) ReadForReplica(id image.PartitionID, r replica.FetchRequest) (o
 	if judged == partition.OutOfRange || r.FetchOffset < out.LogStartOffset || r.FetchOffset > out.LogEndOffset {
 		return refuse(controllerpb.ErrorCode_ERROR_CODE_OFFSET_OUT_OF_RANGE)
 	}
-	out.Records = p.log.read(r.FetchOffset, r.BytesMax, r.OneBatch)
+	out.Records, out.Sync = p.log.read(r.FetchOffset, r.BytesMax, r.OneBatch), p.sync
 	if r.Counts {
 		l.reads = append(l.reads, fmt.Sprintf("%d@%d", id.Partition, r.FetchOffset))
 		l.epochs = append(l.epochs, r.BrokerEpoch)

@@ -51,6 +51,8 @@ type FetchResult struct {
 	Records []byte
 	// Throttled is set if records were left out because of a rate limit. The next sweep reads the partition again.
 	Throttled bool
+	// Sync is set if the follower must sync the records before it sends its new position (flush.messages=1).
+	Sync bool
 }
 
 // isUrgent reports whether the result contains records, an error or a divergence, and not only new offsets.

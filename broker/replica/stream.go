@@ -236,7 +236,7 @@ func (f *fetcher) build(number int64, alone bool) *brokerpb.ReplicaFetchRequest 
 		p := f.unsent[0]
 		f.unsent[0], f.unsent = nil, f.unsent[1:]
 		p.inUnsent = false
-		if p.gone || p.status != StatusFetching || p.sent {
+		if p.gone || p.status != StatusFetching || p.sent || p.awaitsSync() {
 			continue
 		}
 		p.known, p.sent, p.sentIn = true, true, number

@@ -242,9 +242,12 @@ func (rs *Manager) ofTopic(im *image.Image, name string) (list []*Replica) {
 func (rs *Manager) configure(im *image.Image, list []*Replica) {
 	for _, r := range list {
 		topic := r.partitionLog.Name().Topic
-		if c := rs.configOf(im, topic); c != r.partitionLog.Config() {
+		if c, old := rs.configOf(im, topic), r.partitionLog.Config(); c != old {
 			if err := r.partitionLog.SetConfig(c); err != nil {
 				rs.log.Error("the new settings of a log could not be applied; it keeps the previous ones", "partition", r.partitionLog.Name().String(), "error", err)
+			}
+			if c.FlushMessages != old.FlushMessages {
+				r.synced()
 			}
 		}
 		r.metadataChanged(im.MinInsyncReplicas(topic, len(r.state().Replicas)), im.Offset())

@@ -81,8 +81,8 @@ func New(cfg Config) (*Manager, error) {
 	rs.deps = &deps{
 		self: cfg.ID, lagTimeMax: cfg.LagTimeMax, epoch: cfg.Epoch, brokers: cfg.Received.Image, now: cfg.Env.Now, submit: cfg.Submit,
 		changed:  func(id image.PartitionID) { cfg.Changed(id); fetches.changed(id) },
-		appended: fetches.changed,
-		metrics:  rs.metrics, slog: cfg.Logger,
+		appended: fetches.changed, refresh: fetches.manager.Refresh,
+		metrics: rs.metrics, slog: cfg.Logger,
 	}
 	return rs, nil
 }

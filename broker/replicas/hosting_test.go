@@ -83,7 +83,7 @@ func newHostingIn(t *testing.T, e *env.Env, dir string) *hosting {
 		self: 1, lagTimeMax: 30 * time.Second, epoch: func() image.BrokerEpoch { return 5 },
 		brokers: h.applied.Image, now: e.Now,
 		submit:  h.submit,
-		changed: func(image.PartitionID) {}, appended: func(image.PartitionID) {},
+		changed: func(image.PartitionID) {}, appended: func(image.PartitionID) {}, refresh: func(image.PartitionID) {},
 		metrics: h.metrics, slog: logger,
 	}
 	if _, err := logs.Start(image.UUID{1}); err != nil {

@@ -1,7 +1,9 @@
 package replicas
 
 import (
+	"math"
 	"strings"
+	"time"
 
 	"github.com/quorate/quorate/broker/log"
 	"github.com/quorate/quorate/broker/recordbatch"
@@ -30,7 +32,24 @@ func logConfig(im *image.Image, topic string, base log.LogConfig, file settings.
 	c.LogAppendTime = v.Text("message.timestamp.type") == "LogAppendTime"
 	c.Recompress, c.Codec, c.CompressionLevel = compression(v)
 	cleanup(v, &c)
+	c.FlushMessages, c.FlushInterval = flush(v, topic)
 	return c, v.Err()
+}
+
+// flush returns the limits after which the logs of a topic are synced. The settings use the largest number for "no
+// limit", and the results use 0.
+func flush(v *settings.Values, topic string) (messages int64, interval time.Duration) {
+	messages = v.Int("flush.messages")
+	if image.IsInternalTopic(topic) {
+		messages = min(messages, v.Int("internal.topics.flush.messages"))
+	}
+	if messages == math.MaxInt64 {
+		messages = 0
+	}
+	if v.Int("flush.ms") != math.MaxInt64 {
+		interval = max(v.Duration("flush.ms"), time.Nanosecond)
+	}
+	return messages, interval
 }
 
 // cleanup reads the settings about compaction. If cleanup.policy does not contain delete, records have no retention. If

@@ -49,14 +49,18 @@ type deps struct {
 	changed func(image.PartitionID)
 	// appended makes waiting fetches of followers check the partition again.
 	appended func(image.PartitionID)
-	metrics  *metrics
-	slog     *slog.Logger
+	// refresh makes a follower send its position if it has withheld it. Unlike the other functions, it may block.
+	refresh func(image.PartitionID)
+	metrics *metrics
+	slog    *slog.Logger
 	// sent and received limit the replication of throttled replicas, as leader and as follower.
 	sent, received throttle
 }
 
 func newReplica(id image.PartitionID, lg *log.Log, deps *deps) *Replica {
-	return &Replica{id: id, partitionLog: lg, deps: deps, st: partition.New(), ledSince: partition.NoLeaderEpoch}
+	r := &Replica{id: id, partitionLog: lg, deps: deps, st: partition.New(), ledSince: partition.NoLeaderEpoch}
+	lg.OnSynced(r.synced)
+	return r
 }
 
 // Log returns the log of the replica.
@@ -70,9 +74,10 @@ func (r *Replica) becomeLeader(p image.Partition, minISR int, offset image.Metad
 		defer r.changing.Unlock()
 	}
 	r.mu.Lock()
-	_, high, end := r.partitionLog.Offsets()
+	end, unsynced := r.partitionLog.AwaitingSync()
 	fx, err := r.stepLocked(partition.BecomeLeader{
-		Partition: p, MinISR: minISR, MetadataOffset: offset, LogEndOffset: end, HighWatermark: high, Now: r.deps.now(),
+		Partition: p, MinISR: minISR, MetadataOffset: offset, LogEndOffset: end, Unsynced: unsynced,
+		HighWatermark: r.partitionLog.HighWatermark(), Now: r.deps.now(),
 	})
 	if err == nil && fx.NewLeader {
 		r.ledSince = p.LeaderEpoch

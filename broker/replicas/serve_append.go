@@ -79,13 +79,9 @@ func (r *Replica) append(batch log.ProduceBatch, requiredAcks int16, epoch image
 	if err != nil {
 		return kafka.AppendResult{}, err
 	}
-	r.mu.Lock()
-	fx, err := r.stepLocked(partition.LocalAppend{LogEndOffset: r.partitionLog.LogEndOffset(), Now: r.deps.now()})
-	r.mu.Unlock()
-	if err != nil {
+	if err := r.logMoved(); err != nil {
 		return kafka.AppendResult{}, logError(err)
 	}
-	r.carryOut(fx)
 	if !appended.Duplicate {
 		r.deps.appended(r.id)
 	}

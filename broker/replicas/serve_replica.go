@@ -24,6 +24,7 @@ func (rs *Manager) ReadForReplica(id image.PartitionID, q replica.FetchRequest) 
 func (r *Replica) readForReplica(q replica.FetchRequest) replica.FetchResult {
 	v, err := r.checkFollowerRead(q)
 	out := replica.FetchResult{HighWatermark: v.High, LogStartOffset: v.Start, LogEndOffset: v.End}
+	out.Sync = r.partitionLog.Config().FlushMessages == 1
 	if err != nil {
 		return refuse(out, err)
 	}

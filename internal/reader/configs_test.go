@@ -9,8 +9,8 @@ import (
 
 // An earlier release may have stored a value that is invalid now. The effective value is returned instead.
 func TestTopicConfigsReturnsEffectiveValues(t *testing.T) {
-	stored := map[string]string{"max.message.bytes": "99000000", "flush.messages": "1", "retention.ms": "7"}
-	want := map[string]string{"max.message.bytes": "62914560", "flush.messages": "9223372036854775807", "retention.ms": "7"}
+	stored := map[string]string{"max.message.bytes": "99000000", "remote.storage.enable": "true", "retention.ms": "7"}
+	want := map[string]string{"max.message.bytes": "62914560", "remote.storage.enable": "false", "retention.ms": "7"}
 	own := func(name string) (string, bool) { value, ok := stored[name]; return value, ok }
 	for _, c := range TopicConfigs(image.Empty(), own, nil) {
 		value, ok := want[c.Name]

@@ -112,6 +112,8 @@ var Node = inScope(File, []Setting{
 		Doc: "Replication factor of __transaction_state. While fewer brokers are registered, it is their number."},
 	{Name: "transaction.state.log.segment.bytes", Type: Int, Unit: "bytes", Min: 1 << 20, Default: "104857600",
 		Doc: "Value of segment.bytes with which __transaction_state is created."},
+	{Name: "internal.topics.flush.messages", Scope: Cluster | File, Type: Long, Min: 1, Default: "9223372036854775807",
+		Doc: "Upper limit for flush.messages of __consumer_offsets and __transaction_state. With 1, committed offsets and transactions survive a power loss of all nodes."},
 	{Name: "transaction.max.timeout.ms", Type: Int, Unit: "ms", Min: 1, Default: "900000",
 		Doc: "Longest time that a producer can request for its transactions. A transaction that is open longer than requested is aborted."},
 	{Name: "transactional.id.expiration.ms", Type: Int, Unit: "ms", Min: 1, Default: "604800000",

@@ -24,6 +24,7 @@ import (
 //	INVALID_CONFIG              min.insync.replicas is removed for all brokers: it can only be changed
 //	INVALID_CONFIG              cleanup.policy or unclean.leader.election.enable of an internal topic would change
 //	UNSUPPORTED_VERSION         a config of a group, while group.version is 0: older releases cannot read it
+//	UNSUPPORTED_VERSION         a flush setting, while metadata.version is below 3: older releases ignore it
 //	UNKNOWN_TOPIC_OR_PARTITION  the topic does not exist
 //	BROKER_ID_NOT_REGISTERED    the broker does not exist
 //	POLICY_VIOLATION            the whole request has more records or bytes than one batch may have
@@ -155,9 +156,15 @@ func alterResource(im *image.Image, r *controllerpb.AlterableResource) ([]*metad
 		if isFixedConfig(r, s.Name) && (value == nil || *value != old) {
 			return nil, controllerpb.NewError(codeInvalidConfig, "%s of the internal topic %s cannot be changed, because committed offsets or transactions could be lost", s.Name, r.GetName())
 		}
-		if set != (value != nil) || set && *value != old {
-			write(s.Name, value)
+		if set == (value != nil) && (!set || *value == old) {
+			continue
 		}
+		if value != nil {
+			if err := checkConfigLevel(im, s, *value); err != nil {
+				return nil, err
+			}
+		}
+		write(s.Name, value)
 	}
 	if r.GetReplace() {
 		for key := range im.Configs(r.GetType(), r.GetName()) {

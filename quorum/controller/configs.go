@@ -2,8 +2,10 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/settings"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
@@ -84,3 +86,15 @@ func checkConfig(scope settings.Scope, s *settings.Setting, value string) error 
 	}
 	return nil
 }
+
+// checkConfigLevel returns UNSUPPORTED_VERSION if a value needs a higher level of metadata.version. Older releases ignore
+// the flush settings, so their brokers would acknowledge unsynced records. They accept the default values.
+func checkConfigLevel(im *image.Image, s *settings.Setting, value string) *controllerpb.Error {
+	level := im.Feature(image.FeatureMetadataVersion)
+	if level >= image.DurabilityMetadataVersion || !slices.Contains(flushConfigs, s.Name) || value == s.Default {
+		return nil
+	}
+	return levelNeeded(image.FeatureMetadataVersion, image.DurabilityMetadataVersion, level)
+}
+
+var flushConfigs = []string{"flush.messages", "flush.ms", "internal.topics.flush.messages"}

@@ -44,7 +44,7 @@ func (c *creation) create(t *controllerpb.CreatableTopic) ([]*metadatapb.Record,
 	case image.IsInternalTopic(name):
 		err = checkReleases(c.view.Image, name)
 	default:
-		err = checkCreationConfigs(t.GetConfigs())
+		err = checkCreationConfigs(c.view.Image, t.GetConfigs())
 	}
 	var partitions []image.Partition
 	if err == nil {
@@ -126,7 +126,7 @@ func (c *creation) topicID(t *controllerpb.CreatableTopic) (image.TopicID, *cont
 	return id, nil
 }
 
-func checkCreationConfigs(configs []*controllerpb.ConfigEntry) *controllerpb.Error {
+func checkCreationConfigs(im *image.Image, configs []*controllerpb.ConfigEntry) *controllerpb.Error {
 	seen := make(map[string]bool, len(configs))
 	for _, c := range configs {
 		if c.Value == nil {
@@ -142,6 +142,9 @@ func checkCreationConfigs(configs []*controllerpb.ConfigEntry) *controllerpb.Err
 		}
 		if err != nil {
 			return controllerpb.NewError(codeInvalidConfig, "%v", err)
+		}
+		if err := checkConfigLevel(im, setting, c.GetValue()); err != nil {
+			return err
 		}
 	}
 	return nil

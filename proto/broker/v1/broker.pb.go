@@ -403,7 +403,10 @@ type FetchedPartition struct {
 	// then.
 	Diverging *EpochEndOffset `protobuf:"bytes,7,opt,name=diverging,proto3" json:"diverging,omitempty"`
 	// Complete record batches.
-	Records       []byte `protobuf:"bytes,8,opt,name=records,proto3" json:"records,omitempty"`
+	Records []byte `protobuf:"bytes,8,opt,name=records,proto3" json:"records,omitempty"`
+	// The follower must sync the records before it sends its new position: the leader has flush.messages=1. The follower's
+	// own setting may be older, or come from another configuration file.
+	Sync          bool `protobuf:"varint,9,opt,name=sync,proto3" json:"sync,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -492,6 +495,13 @@ func (x *FetchedPartition) GetRecords() []byte {
 		return x.Records
 	}
 	return nil
+}
+
+func (x *FetchedPartition) GetSync() bool {
+	if x != nil {
+		return x.Sync
+	}
+	return false
 }
 
 type EpochEndOffset struct {
@@ -1355,7 +1365,7 @@ const file_broker_v1_broker_proto_rawDesc = "" +
 	"\x05error\x18\x02 \x01(\v2\x1c.quorate.controller.v1.ErrorR\x05error\x12C\n" +
 	"\n" +
 	"partitions\x18\x03 \x03(\v2#.quorate.broker.v1.FetchedPartitionR\n" +
-	"partitions\"\xd1\x02\n" +
+	"partitions\"\xe5\x02\n" +
 	"\x10FetchedPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x122\n" +
@@ -1364,7 +1374,8 @@ const file_broker_v1_broker_proto_rawDesc = "" +
 	"\x10log_start_offset\x18\x05 \x01(\x03R\x0elogStartOffset\x12$\n" +
 	"\x0elog_end_offset\x18\x06 \x01(\x03R\flogEndOffset\x12?\n" +
 	"\tdiverging\x18\a \x01(\v2!.quorate.broker.v1.EpochEndOffsetR\tdiverging\x12\x18\n" +
-	"\arecords\x18\b \x01(\fR\arecords\"|\n" +
+	"\arecords\x18\b \x01(\fR\arecords\x12\x12\n" +
+	"\x04sync\x18\t \x01(\bR\x04sync\"|\n" +
 	"\x0eEpochEndOffset\x12&\n" +
 	"\fleader_epoch\x18\x01 \x01(\x05H\x00R\vleaderEpoch\x88\x01\x01\x12\"\n" +
 	"\n" +

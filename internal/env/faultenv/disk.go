@@ -29,8 +29,11 @@ type Disk struct {
 	root   *inode
 	life   int
 	frozen bool
-	open   int
-	calls  map[string]int
+	// detached is set between Detach and Remount. mounts counts the mounts after the first one.
+	detached bool
+	mounts   int
+	open     int
+	calls    map[string]int
 	// Now returns the modification time for files. It may be replaced before the first use.
 	Now func() time.Time
 }
@@ -49,6 +52,9 @@ type inode struct {
 	data       []byte
 	writes     []dataChange
 	lockedLife int // the process that has locked the file, or 0
+	// stale contains the pages on the disk that differ from the clean pages in data, by their number.
+	stale  map[int64][]byte
+	failed bool // a write-back has failed, and no sync has reported it yet
 }
 
 // entryChange is the change of one name in a directory, or of the two names of a rename.
@@ -92,6 +98,9 @@ func (d *Disk) enter(kind string) error {
 	d.calls[kind]++
 	if d.frozen {
 		return ErrFrozen
+	}
+	if d.detached {
+		return syscall.EIO
 	}
 	return nil
 }

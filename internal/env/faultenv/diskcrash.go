@@ -33,6 +33,7 @@ func (d *Disk) Crash(random *rand.Rand) (loss Loss) {
 	d.Restart()
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.mounts++
 	d.root.lose(random, &loss)
 	return loss
 }
@@ -40,12 +41,21 @@ func (d *Disk) Crash(random *rand.Rand) (loss Loss) {
 func (n *inode) lose(random *rand.Rand, loss *Loss) {
 	if !n.isDir {
 		n.loseWrites(random, loss)
+		n.evict()
 		return
 	}
 	kept := 0
 	if len(n.unsynced) > 0 {
 		kept = random.IntN(len(n.unsynced) + 1)
 	}
+	n.keepEntries(kept)
+	for _, name := range slices.Sorted(maps.Keys(n.entries)) {
+		n.entries[name].lose(random, loss)
+	}
+}
+
+// keepEntries keeps the first unsynced changes of a directory and undoes the others.
+func (n *inode) keepEntries(kept int) {
 	for _, c := range slices.Backward(n.unsynced[kept:]) {
 		for i, name := range c.names {
 			if name != "" {
@@ -54,9 +64,6 @@ func (n *inode) lose(random *rand.Rand, loss *Loss) {
 		}
 	}
 	n.unsynced = nil
-	for _, name := range slices.Sorted(maps.Keys(n.entries)) {
-		n.entries[name].lose(random, loss)
-	}
 }
 
 // loseWrites keeps the first few unsynced writes of a file and drops the others. The end of the last kept write may be

@@ -3,6 +3,7 @@ package faultenv
 import (
 	"io"
 	"io/fs"
+	"syscall"
 	"time"
 )
 
@@ -43,6 +44,9 @@ func (f *file) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (n *inode) readAt(p []byte, off int64) (int, error) {
+	if off < 0 {
+		return 0, fs.ErrInvalid
+	}
 	if off >= int64(len(n.data)) {
 		return 0, io.EOF
 	}
@@ -96,6 +100,7 @@ func (f *file) Write(p []byte) (int, error) {
 func (n *inode) writeAt(p []byte, off int64) {
 	size, end := int64(len(n.data)), off+int64(len(p))
 	n.writes = append(n.writes, dataChange{off, len(p), n.replaced(off, end), size})
+	n.dirty(off, end)
 	if off == size {
 		n.data = append(n.data, p...)
 		return
@@ -106,6 +111,7 @@ func (n *inode) writeAt(p []byte, off int64) {
 
 func (n *inode) truncate(size int64) {
 	n.writes = append(n.writes, dataChange{size, 0, n.replaced(size, int64(len(n.data))), int64(len(n.data))})
+	n.dirty(size, int64(len(n.data)))
 	n.data = resize(n.data, size)
 }
 
@@ -142,6 +148,10 @@ func (f *file) Sync() error {
 		return err
 	}
 	f.node.writes = f.node.writes[:0]
+	if f.node.failed {
+		f.node.failed = false
+		return pathError("sync", f.name, syscall.EIO)
+	}
 	return nil
 }
 

@@ -22,7 +22,9 @@
 //
 // [NewDisk] returns a disk in memory. [Disk.Freeze] makes every call fail, as if the process had been killed.
 // [Disk.Restart] makes the disk usable for the next process, with everything that was written. [Disk.Crash] does the
-// same, but keeps only what was synced and a random part of the other changes.
+// same, but keeps only what was synced and a random part of the other changes. [Disk.PowerOff] keeps nothing that was not
+// synced, or pages in any order. [Disk.Detach] and [Disk.FailWriteBack] are I/O errors that drop dirty pages. A [Damage]
+// changes a bit of a file, shortens it or removes it.
 //
 // An [Overlay] applies the rules of a network to real connections between processes.
 //

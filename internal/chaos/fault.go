@@ -2,7 +2,12 @@ package chaos
 
 import (
 	"errors"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
+
+	"github.com/quorate/quorate/internal/env/faultenv"
 )
 
 // ErrNoFiles is wrapped by the error for a fault whose pattern of files matches nothing. The node is then unchanged.
@@ -43,6 +48,17 @@ const (
 	// PowerLoss is like Kill, but the node loses a random part of the data that it has not synced. Only clusters inside a
 	// test support it.
 	PowerLoss Kind = "power-loss"
+	// PowerOff ends nodes at the same moment, and discards everything that they have not synced. Node may be [Everyone]
+	// or several ids, separated by commas.
+	PowerOff Kind = "power-off"
+	// Corrupt damages one file of a node, whether the node runs or not. See [Fault.Locate].
+	Corrupt Kind = "corrupt"
+	// DetachDisk makes each call to the disk of a node fail with an I/O error. At the next start of the node, the disk is
+	// mounted again without the unsynced data, and the machine has not restarted. Only clusters inside a test support it.
+	DetachDisk Kind = "detach-disk"
+	// WriteError lets the write-back of a node's unsynced data fail once. The data is lost, and the next sync of each affected
+	// file fails. Only clusters inside a test support it.
+	WriteError Kind = "write-error"
 	// Reorder delays each message between two nodes by a random time up to Delay, so that messages on different connections
 	// overtake each other. Only clusters inside a test support it.
 	Reorder Kind = "reorder"
@@ -70,14 +86,25 @@ type Fault struct {
 	OneWay bool `json:"oneWay,omitempty"`
 	// Delay is the duration for the kinds Delay, Reorder, SlowDisk, SlowNode and Clock. For Clock it may be negative.
 	Delay time.Duration `json:"delay,omitempty"`
-	// Files is the pattern of the file names for CutTail and FlipByte, for example *.log.
+	// Files is the pattern of the file names for CutTail, FlipByte and Corrupt, for example *.log.
 	Files string `json:"files,omitempty"`
+	// Partition is the replica that Corrupt damages, for example orders-0.
+	Partition string `json:"partition,omitempty"`
+	// Offset is the place of Corrupt: a byte of the file if Files is set, and otherwise a record. It may be [Anywhere].
+	Offset int64 `json:"offset,omitempty"`
+	// Damage is what Corrupt does. Empty means that one bit changes.
+	Damage faultenv.Damage `json:"damage,omitempty"`
+}
+
+// Affects reports whether Node includes the node with this id.
+func (f Fault) Affects(id int) bool {
+	return f.Node == Everyone || slices.Contains(strings.Split(f.Node, ","), strconv.Itoa(id))
 }
 
 // Undo returns the fault that ends f. ok is false if f has no effect that could be ended.
 func (f Fault) Undo() (undo Fault, ok bool) {
 	switch f.Kind {
-	case Kill, PowerLoss:
+	case Kill, PowerLoss, PowerOff, DetachDisk:
 		return Fault{Kind: Restart, Node: f.Node}, true
 	case Pause:
 		return Fault{Kind: Resume, Node: f.Node}, true

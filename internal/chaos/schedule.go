@@ -199,10 +199,13 @@ func (e Event) String() string {
 // String returns the fault as the arguments of `quorate fault`.
 func (f Fault) String() string {
 	text := string(f.Kind)
-	for _, name := range []string{f.Node, f.Peer, f.Files} {
+	for _, name := range []string{f.Node, f.Peer, f.Partition, f.Files} {
 		if name != "" {
 			text += " " + name
 		}
+	}
+	if f.Kind == Corrupt {
+		text += f.corruptFlags()
 	}
 	if f.OneWay {
 		text += " --one-way"

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -65,17 +66,30 @@ func (c *Cluster) Inject(_ context.Context, f chaos.Fault) error {
 	c.faultsMu.Lock()
 	defer c.faultsMu.Unlock()
 	c.logs.logger(new(atomic.Bool)).Info("fault", "fault", f.String())
-	var m *member
-	if f.Node != "" {
-		i := slices.IndexFunc(c.nodes, func(m *member) bool { return strconv.Itoa(m.id) == f.Node })
-		if i < 0 {
-			return fmt.Errorf("quoratetest: the cluster has no node %q", f.Node)
-		}
-		m = c.nodes[i]
-	} else if f.Kind != chaos.Heal {
-		return fmt.Errorf("quoratetest: the fault %s needs a node", f.Kind)
+	if f.Kind == chaos.Heal && f.Node == "" {
+		return c.heal(f)
 	}
+	members, err := c.members(f)
+	if err != nil {
+		return err
+	}
+	m := members[0]
 	switch f.Kind {
+	case chaos.PowerOff, chaos.PowerLoss:
+		powerOff(members, f.Kind == chaos.PowerLoss)
+		return nil
+	case chaos.Restart:
+		return restart(members)
+	case chaos.Corrupt:
+		_, err := m.corrupt(f)
+		return err
+	case chaos.DetachDisk:
+		m.detach()
+		return nil
+	case chaos.WriteError:
+		m.disk.FailWriteBack()
+		m.disk.DropCache()
+		return nil
 	case chaos.SlowDisk, chaos.SlowNode:
 		if !canDelayDisks() {
 			return errors.New("slow disks are not possible with testing/synctest, because its time can stop while goroutines wait for mutexes")
@@ -84,12 +98,6 @@ func (c *Cluster) Inject(_ context.Context, f chaos.Fault) error {
 	case chaos.Kill:
 		m.kill()
 		return nil
-	case chaos.PowerLoss:
-		m.end(true)
-		return nil
-	case chaos.Restart:
-		m.kill()
-		return m.start()
 	case chaos.Wipe:
 		m.kill()
 		if err := c.wipe(m); err != nil {
@@ -107,6 +115,31 @@ func (c *Cluster) Inject(_ context.Context, f chaos.Fault) error {
 		c.faults = append(c.faults, f)
 	}
 	c.applyFaults()
+	return nil
+}
+
+// members returns the nodes of a fault. Only a loss of power and a restart may have several.
+func (c *Cluster) members(f chaos.Fault) ([]*member, error) {
+	found := slices.DeleteFunc(slices.Clone(c.nodes), func(m *member) bool { return !f.Affects(m.id) })
+	switch {
+	case f.Node == "":
+		return nil, fmt.Errorf("quoratetest: the fault %s needs a node", f.Kind)
+	case f.Node != chaos.Everyone && len(found) <= strings.Count(f.Node, ","):
+		return nil, fmt.Errorf("quoratetest: the cluster has no node %q", f.Node)
+	case len(found) > 1 && f.Kind != chaos.PowerOff && f.Kind != chaos.PowerLoss && f.Kind != chaos.Restart:
+		return nil, fmt.Errorf("quoratetest: the fault %s needs one node, not %q", f.Kind, f.Node)
+	}
+	return found, nil
+}
+
+// restart kills the nodes that run, and starts all of them.
+func restart(members []*member) error {
+	for _, m := range members {
+		m.kill()
+		if err := m.start(); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -128,7 +161,7 @@ func (c *Cluster) heal(f chaos.Fault) error {
 		return nil
 	}
 	for _, m := range c.nodes {
-		if !m.runs() {
+		if !m.runs() || m.isDetached() {
 			m.kill()
 			if err := m.start(); err != nil {
 				return err

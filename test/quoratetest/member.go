@@ -35,9 +35,11 @@ type member struct {
 	removeFaults      []func()         // remove the rules of applyDiskFaults from faults
 	syncTime          time.Duration    // of the disk, see Latency
 
-	mu      sync.Mutex // held while the node starts or ends
-	boots   int        // number of crashes of the machine
-	process *process   // nil if the node does not run
+	mu       sync.Mutex // held while the node starts or ends
+	boots    int        // number of crashes of the machine
+	process  *process   // nil if the node does not run
+	random   *rand.Rand // decides what the page cache has written back
+	detached bool       // the disk must be mounted again before the next start
 }
 
 // process is one run of a node. It has the role of an operating system process.
@@ -45,6 +47,7 @@ type process struct {
 	ended  atomic.Bool // the node was killed, or it has crashed
 	cancel context.CancelFunc
 	done   chan struct{}
+	err    error // the result of the node; set when done is closed
 }
 
 // env returns the network, the files and the clock of the node.
@@ -59,6 +62,10 @@ func (m *member) env() *env.Env {
 func (m *member) start() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.detached {
+		m.cluster.count(m.disk.Remount(nil))
+		m.detached = false
+	}
 	if err := m.writeBootID(); err != nil {
 		return err
 	}
@@ -85,6 +92,7 @@ func (m *member) start() error {
 			logger.Error("the node has ended", "error", err)
 			m.vanish(p)
 		}
+		p.err = err
 	}()
 	return nil
 }
@@ -115,12 +123,14 @@ func (m *member) vanish(p *process) {
 }
 
 // kill ends the node and waits for its goroutines. It does nothing if the node does not run.
-func (m *member) kill() { m.end(m.cluster.losesData) }
-
-// end is like kill. With losesPower, the machine of the node crashes too.
-func (m *member) end(losesPower bool) {
+func (m *member) kill() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.end(m.cluster.losesData)
+}
+
+// end is like kill, but m.mu must be locked. With losesPower, the machine of the node crashes too.
+func (m *member) end(losesPower bool) {
 	if m.process == nil {
 		return
 	}
@@ -128,14 +138,17 @@ func (m *member) end(losesPower bool) {
 	m.vanish(m.process)
 	<-m.process.done
 	m.process = nil
+	m.disk.Restart()
 	if losesPower && !crashed {
-		loss := m.disk.Crash(rand.New(rand.NewPCG(rand.Uint64(), 0)))
-		m.cluster.lost.Add(int64(loss.Lost))
-		m.cluster.torn.Add(int64(loss.Torn))
-		m.boots++
-	} else {
-		m.disk.Restart()
+		m.losePower(m.random)
 	}
+}
+
+// losePower discards unsynced data of a node that does not run, see [faultenv.Disk.PowerOff]. m.mu must be locked.
+func (m *member) losePower(writtenBack *rand.Rand) {
+	m.cluster.count(m.disk.PowerOff(writtenBack))
+	m.boots++
+	m.detached = false
 }
 
 // runs reports whether the node runs.

@@ -2,6 +2,7 @@ package quoratetest
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 
 	"github.com/quorate/quorate/cmd/quorate/node"
@@ -28,7 +29,7 @@ func (c *Cluster) plan(o options) error {
 			m.role, m.id = node.Broker, firstBroker+i-o.controllers
 		}
 		m.host = fmt.Sprintf("%s-%d", m.role, m.id)
-		m.directory = node.RandomUUID()
+		m.directory, m.random = node.RandomUUID(), rand.New(rand.NewPCG(o.seed, uint64(m.id)))
 		m.clock, m.disk, m.faults = faultenv.NewClock(), faultenv.NewDisk(), faultenv.NewFaults()
 		m.grpc, m.raft = m.host+":9192", m.host+":9292"
 		if m.role == node.Broker {
@@ -61,7 +62,7 @@ func (c *Cluster) configure(m *member, o options) (err error) {
 	set := append([]string{
 		"process.roles=" + string(m.role),
 		fmt.Sprintf("node.id=%d", m.id),
-		"log.dirs=/data", // on the disk in memory
+		"log.dirs=" + dataDir,
 		"listeners=" + listeners,
 		"insecure.listeners=KAFKA,GRPC,RAFT", // these hosts exist only in the network in memory
 		"controller.quorum.bootstrap.servers=" + strings.Join(c.controllers(), ","),
@@ -74,7 +75,7 @@ func (c *Cluster) configure(m *member, o options) (err error) {
 
 // wipe replaces the data directory of a node that does not run with a new one.
 func (c *Cluster) wipe(m *member) error {
-	m.directory, m.disk = node.RandomUUID(), faultenv.NewDisk()
+	m.directory, m.disk, m.detached = node.RandomUUID(), faultenv.NewDisk(), false
 	m.applyDiskFaults(nil)
 	defer m.applyDiskFaults(c.faults)
 	return c.format(m, m.role == node.Controller)

@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/quorate/quorate/internal/client"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
+	"github.com/quorate/quorate/quorum/client"
 )
 
 // Controller sends AlterPartition requests to the active controller. AlterPartition must return when its context ends.

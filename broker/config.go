@@ -35,6 +35,10 @@ type Config struct {
 
 	// ClientListeners are the listeners for Kafka clients, at least one (listeners). They share the limits in Kafka.
 	ClientListeners []ClientListener
+	// KafkaAddress is the host:port of a further client listener. It has the name KAFKA and uses plain text.
+	//
+	// Deprecated: Use ClientListeners.
+	KafkaAddress string
 	// GRPCAddress is the address of the GRPC listener as host:port (listeners). If Attached is true, the broker opens
 	// no GRPC listener, because another node in the process serves its gRPC services. See [Broker.RegisterServices].
 	GRPCAddress string
@@ -156,11 +160,11 @@ func (c *Config) validateIdentity() error {
 
 func (c *Config) validateAddresses() error {
 	var errs []error
-	if len(c.ClientListeners) == 0 {
+	if len(c.clientListeners()) == 0 {
 		errs = append(errs, errors.New("broker: ClientListeners is empty; name KAFKA in listeners"))
 	}
 	advertised := []string{listenerGRPC}
-	for _, l := range c.ClientListeners {
+	for _, l := range c.clientListeners() {
 		if !image.IsClientListener(l.Name) || l.Name == "" || l.Address == "" {
 			errs = append(errs, fmt.Errorf("broker: client listener %q with address %q: it needs an address and a name other than GRPC, RAFT and HTTP", l.Name, l.Address))
 		}

@@ -29,7 +29,7 @@ func (b *Broker) listen(ctx context.Context) (ls listeners, err error) {
 		}
 		return l
 	}
-	for _, c := range b.cfg.ClientListeners {
+	for _, c := range b.cfg.clientListeners() {
 		var logins *sasl.Authenticator
 		if c.SASL != nil && err == nil {
 			if logins, err = sasl.Open(ctx, *c.SASL, b.env, b.log); err != nil {

@@ -5,9 +5,9 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
+	"github.com/quorate/quorate/quorum/client"
 )
 
 // Via returns a function that opens metadata streams through the connections of a client.

@@ -54,10 +54,17 @@ func (c *Connections) Count(l net.Listener, max int) net.Listener {
 	return &countedListener{Listener: l, counts: c, max: int64(max)}
 }
 
+// CountEncrypted is like Count, for a server that does the TLS handshake itself. The listener cannot see the protocol of
+// such connections, so none of them counts as foreign.
+func (c *Connections) CountEncrypted(l net.Listener, max int) net.Listener {
+	return &countedListener{Listener: l, counts: c, max: int64(max), encrypted: true}
+}
+
 type countedListener struct {
 	net.Listener
-	counts *Connections
-	max    int64
+	counts    *Connections
+	max       int64
+	encrypted bool
 }
 
 // Accept returns the next connection. It closes connections above the limit at once, so that their clients can try
@@ -70,6 +77,9 @@ func (l *countedListener) Accept() (net.Conn, error) {
 		}
 		peer := certs.PeerOf(conn)
 		c := &countedConn{Conn: conn, counts: l.counts}
+		if l.encrypted {
+			c.seen.Store(int32(len(preface)))
+		}
 		if peer.TLS && peer.Node == (security.Node{}) {
 			c.users = 1
 		}

@@ -94,14 +94,18 @@ const comparedMax = 249
 
 // Nearest returns the name of the setting in a scope that is most similar to an unknown name. It returns "" if no name
 // is similar.
-func Nearest(name string, scope Scope) string {
+func Nearest(name string, scope Scope) string { return NearestOf(name, NamesIn(scope), len(name)/3+1) }
+
+// NearestOf returns the first of the known names that are most similar to name. It returns "" if each of them differs in
+// at least within bytes.
+func NearestOf(name string, known []string, within int) string {
 	if len(name) > comparedMax {
 		return ""
 	}
-	best, within := "", len(name)/3+1
-	for _, s := range In(scope) {
-		if d := editDistance(name, s.Name); d < within {
-			best, within = s.Name, d
+	best := ""
+	for _, k := range known {
+		if d := editDistance(name, k); d < within {
+			best, within = k, d
 		}
 	}
 	return best

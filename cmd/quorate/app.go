@@ -87,11 +87,11 @@ func (a *app) root() *cobra.Command {
 	a.registerCredentials(f)
 	root.AddCommand(
 		a.statusCommand(), a.devCommand(), a.formatCommand(), a.randomUUIDCommand(), a.serverCommand(),
-		a.group("topic", "Create, show, extend and delete topics", a.topicCreateCommand(), a.topicListCommand(), a.topicDescribeCommand(), a.topicDeleteCommand(),
-			a.topicAddPartitionsCommand()),
+		a.group("topic", "Create, show, extend, verify and delete topics", a.topicCreateCommand(), a.topicListCommand(), a.topicDescribeCommand(), a.topicDeleteCommand(),
+			a.topicAddPartitionsCommand(), a.topicVerifyCommand()),
 		a.group("config", "Show and change the dynamic configuration of topics and brokers", a.configDescribeCommand(), a.configSetCommand(), a.configUnsetCommand()),
 		a.group("partition", "Elect leaders and move replicas of partitions", a.partitionElectCommand(), a.partitionReassignCommand(),
-			a.partitionReassignmentsCommand(), a.partitionCancelCommand()),
+			a.partitionReassignmentsCommand(), a.partitionCancelCommand(), a.partitionSkipLostCommand()),
 		a.group("group", "Show consumer groups, reset their offsets and delete them", a.groupListCommand(), a.groupDescribeCommand(), a.groupResetOffsetsCommand(), a.groupDeleteCommand()),
 		a.group("transaction", "Show and abort transactions", a.transactionListCommand(), a.transactionDescribeCommand(), a.transactionAbortCommand()),
 		a.group("user", "Create, list and delete users", a.userCreateCommand(), a.userListCommand(), a.userDeleteCommand()),

@@ -19,8 +19,8 @@ func (a *app) checkStopCommand() *cobra.Command {
 		Use:   "stop ID",
 		Short: "Check whether a node can be stopped now",
 		Long: "Check whether a node can be stopped now.\n" +
-			"Exit code 0: yes. 1: no; the output lists the partitions that would have no leader or too few in-sync replicas, or the\n" +
-			"number of controllers that would remain. 3: unknown.\n" +
+			"Exit code 0: yes. 1: no; the output lists the partitions that would have no leader or too few in-sync replicas, or whose\n" +
+			"last good copy may be on the node, or the number of controllers that would remain. 3: unknown.\n" +
 			"The check of a broker uses the metadata of the active controller. The check of a controller counts the voters that\n" +
 			"answer. A node with both roles must pass both checks.",
 		Example: "  quorate check stop 2 && kill 4711\n  quorate check stop 1001 --margin 1",
@@ -117,7 +117,11 @@ func (a *app) printStopResult(v *stopResult) {
 	if a.json() {
 		harms := list{}
 		for _, h := range v.answer.GetHarms() {
-			harms = append(harms, object{{"topic", h.GetTopic()}, {"partition", h.GetPartition()}, {"leaderless", h.GetLeaderless()}, {"inSync", h.GetInSync()}, {"wanted", h.GetWanted()}})
+			harm := object{{"topic", h.GetTopic()}, {"partition", h.GetPartition()}, {"leaderless", h.GetLeaderless()}, {"inSync", h.GetInSync()}, {"wanted", h.GetWanted()}}
+			if len(h.GetLastCopy()) > 0 {
+				harm = append(harm, field{"lastCopy", rangesJSON(offsetsOf(h.GetLastCopy()))})
+			}
+			harms = append(harms, harm)
 		}
 		o := object{
 			{"metadataOffset", v.answer.GetMetadataOffset()}, {"id", v.id}, {"mayStop", v.yes()}, {"harmedPartitions", v.answer.GetHarmedPartitions()}, {"partitions", harms},
@@ -143,6 +147,8 @@ func (a *app) printStopResult(v *stopResult) {
 		harm := fmt.Sprintf("in-sync replicas left: %d, needed: %d", h.GetInSync(), h.GetWanted())
 		if h.GetLeaderless() {
 			harm = "no leader would be left"
+		} else if len(h.GetLastCopy()) > 0 {
+			harm = fmt.Sprintf("the node may have the last good copy of offsets %v", offsetsOf(h.GetLastCopy()))
 		}
 		a.printf("  partition %s-%d: %s", h.GetTopic(), h.GetPartition(), harm)
 	}

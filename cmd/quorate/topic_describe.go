@@ -136,6 +136,9 @@ func partitionJSON(d *controllerpb.PartitionDescription) object {
 		{"addingReplicas", nonNil(s.GetAddingReplicas())}, {"removingReplicas", nonNil(s.GetRemovingReplicas())},
 		{"leaderRecoveryState", partitionOf(s).RecoveryState()}, {"reason", d.GetReason()},
 	}
+	if len(d.GetDamage()) > 0 {
+		o = append(o, field{"damage", damageJSON(d.GetDamage())})
+	}
 	if len(d.GetReplicaStates()) > 0 {
 		o = append(o, field{"state", partitionState(d.GetPartitionState())}, field{"replicaStates", statesJSON(d.GetReplicaStates())})
 	}

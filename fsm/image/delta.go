@@ -147,6 +147,8 @@ func (d *Delta) replay(r *metadatapb.Record) error {
 		return d.replicasDeleted(k.ReplicasDeleted)
 	case *metadatapb.Record_ReplicaDeletionFailed:
 		return d.replicaDeletionFailed(k.ReplicaDeletionFailed)
+	case *metadatapb.Record_ReplicaDamage:
+		return d.setDamage(k.ReplicaDamage)
 	case *metadatapb.Record_FeatureLevel:
 		return d.setFeature(k.FeatureLevel)
 	case *metadatapb.Record_ProducerIds:

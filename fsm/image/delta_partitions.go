@@ -103,6 +103,9 @@ func (d *Delta) changePartition(r *metadatapb.PartitionChange) error {
 	d.store(ordinal, rec, p)
 	d.sum += d.hashAt(ordinal, e.id, rec)
 	d.reindex(ordinal, &d.before, p)
+	if r.Replicas != nil {
+		d.keepDamageOf(PartitionID{e.id, r.Partition}, p.Replicas)
+	}
 	d.notePartition(PartitionID{e.id, r.Partition})
 	return nil
 }

@@ -53,6 +53,7 @@ func (d *Delta) removeTopic(r *metadatapb.RemoveTopic) error {
 				}
 			}
 			d.clearPartition(ordinal, e.id)
+			d.keepDamageOf(PartitionID{e.id, x.first + int32(ordinal-x.start)}, nil)
 		}
 		d.dropPages(x)
 		d.ordinals.release(d.gen, x.start, uint32(x.n))

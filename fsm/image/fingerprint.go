@@ -32,6 +32,7 @@ const (
 	kindCredential
 	kindClusterSecret
 	kindQuota
+	kindDamage
 )
 
 // Fingerprint returns a 64-bit hash of the image without its offset and chain. Two images with equal fingerprints have

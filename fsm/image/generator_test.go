@@ -122,6 +122,8 @@ func (g *generator) record(im *Image, offset MetadataOffset) *metadatapb.Record 
 		return recTopic(name, g.topics)
 	case k < 7:
 		return g.partition(im)
+	case k < 8:
+		return g.damage(im)
 	case k < 13:
 		return g.change(im)
 	case k < 14:
@@ -228,6 +230,20 @@ func (g *generator) change(im *Image) *metadatapb.Record {
 		c.LeaderRecoveryState = metadatapb.LeaderRecoveryState(rapid.Int32Range(1, 2).Draw(g.t, "recovery")).Enum()
 	}
 	return recChange(c)
+}
+
+func (g *generator) damage(im *Image) *metadatapb.Record {
+	t, ok := g.topic(im)
+	if !ok || t.Len() == 0 {
+		return nil
+	}
+	n := rapid.Int32Range(0, int32(t.Len())-1).Draw(g.t, "partition")
+	p, _ := t.Partition(n)
+	d := Damage{Partition: PartitionID{t.ID(), n}, Broker: rapid.SampledFrom(p.Replicas).Draw(g.t, "replica")}
+	d.Damaged = rangesOf(rapid.Uint16().Draw(g.t, "damaged"))
+	d.Lost = d.Damaged.Intersect(rangesOf(rapid.Uint16().Draw(g.t, "lost")))
+	d.Skipped = d.Lost.Intersect(rangesOf(rapid.Uint16().Draw(g.t, "skipped")))
+	return &metadatapb.Record{Kind: &metadatapb.Record_ReplicaDamage{ReplicaDamage: d.Record()}}
 }
 
 // controller returns a record that registers or removes a controller, with a directory that was not removed before.

@@ -29,6 +29,7 @@ type state struct {
 	spill          tree[uint32, *Partition]
 	ordinals       arena
 	partitionCount int
+	damage         tree[damageKey, *Damage]
 
 	// topics contains the topics by ordinal.
 	topics        table[topicPage]
@@ -68,6 +69,7 @@ func newState() state {
 	return state{
 		spill:              tree[uint32, *Partition]{compare: cmp.Compare[uint32]},
 		ordinals:           newArena(),
+		damage:             tree[damageKey, *Damage]{compare: damageKey.compare},
 		topicOrdinals:      newArena(),
 		topicByName:        tree[string, uint32]{compare: strings.Compare},
 		topicByID:          tree[UUID, uint32]{compare: compareUUID},

@@ -66,6 +66,9 @@ func (im *Image) WriteJSON(w io.Writer) error {
 	if im.Feature(FeatureMetadataVersion) >= SecurityMetadataVersion {
 		im.writeSecurity(j)
 	}
+	if im.Feature(FeatureMetadataVersion) >= DurabilityMetadataVersion {
+		im.writeDamage(j)
+	}
 	return j.text("}\n").flush()
 }
 

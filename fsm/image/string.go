@@ -75,6 +75,9 @@ func (im *Image) String() string {
 			fmt.Fprintf(&s, "  %d %v\n", i, p)
 		}
 	}
+	for d := range im.AllDamage() {
+		fmt.Fprintf(&s, "damage %v broker=%v damaged=[%v] lost=[%v] skipped=[%v]\n", d.Partition, d.Broker, d.Damaged, d.Lost, d.Skipped)
+	}
 	for k, v := range im.configs.all() {
 		fmt.Fprintf(&s, "config %d %q %s=%s\n", k.resourceType, k.resource, k.key, v)
 	}

@@ -9,8 +9,8 @@ import (
 
 // Records returns the records from which the image can be built again, for example for a snapshot. Replaying them into
 // the Delta of [Load] gives an equal image. Their order is fixed: features, lineage, brokers, controllers, removed
-// controllers, topics by name with their partitions, configs, producer ids, pending deletions, ACLs, quotas and
-// credentials. Each record is newly allocated. The records contain secret fields.
+// controllers, topics by name with their partitions, configs, producer ids, pending deletions, damage, ACLs, quotas
+// and credentials. Each record is newly allocated. The records contain secret fields.
 func (im *Image) Records() iter.Seq[*metadatapb.Record] {
 	return func(yield func(*metadatapb.Record) bool) {
 		_ = im.clusterRecords(yield) && im.topicRecords(yield) && im.otherRecords(yield) && im.securityRecords(yield)
@@ -81,7 +81,7 @@ func (im *Image) otherRecords(yield func(*metadatapb.Record) bool) bool {
 			return false
 		}
 	}
-	return true
+	return im.damageRecords(yield)
 }
 
 func (im *Image) securityRecords(yield func(*metadatapb.Record) bool) bool {
@@ -166,7 +166,7 @@ func (p *Partition) fill(m *metadatapb.Partition) {
 // RecordCount returns the number of records that [Image.Records] returns.
 func (im *Image) RecordCount() int {
 	n := im.features.n + im.brokers.n + im.controllers.n + im.removedControllers.n + im.TopicCount() + im.partitionCount + im.configs.n + im.pending.n
-	n += len(im.lineage.records()) + im.acls.Len() + im.quotas.n + im.credentials.n
+	n += len(im.lineage.records()) + im.acls.Len() + im.quotas.n + im.credentials.n + im.damage.n
 	if !im.clusterSecret.IsZero() {
 		n++
 	}

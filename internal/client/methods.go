@@ -25,6 +25,7 @@ var repeats = map[string]Repeat{
 	// the new state.
 	controllerpb.BrokerApi_AlterPartition_FullMethodName:         RepeatOnce,
 	controllerpb.BrokerApi_AllocateProducerIds_FullMethodName:    RepeatOnce, // at worst one block of ids is lost
+	controllerpb.BrokerApi_ReportDamage_FullMethodName:           RepeatOnce,
 	controllerpb.BrokerApi_ReportDeletions_FullMethodName:        RepeatOnce,
 	controllerpb.ControllerApi_RegisterController_FullMethodName: RepeatOnce,
 	controllerpb.OperatorApi_CreateTopics_FullMethodName:         RepeatOnce, // recognised by topic ids and request id
@@ -37,6 +38,7 @@ var repeats = map[string]Repeat{
 	controllerpb.OperatorApi_TransferLeadership_FullMethodName:        RepeatOnce,
 	controllerpb.OperatorApi_UpdateFeatures_FullMethodName:            RepeatOnce, // a level that is already finalized is not written again
 	controllerpb.OperatorApi_ConfirmLineage_FullMethodName:            RepeatOnce,
+	controllerpb.OperatorApi_SkipLostOffsets_FullMethodName:           RepeatOnce,
 	controllerpb.OperatorApi_CreateAcls_FullMethodName:                RepeatOnce,
 	controllerpb.OperatorApi_AlterUserScramCredentials_FullMethodName: RepeatOnce,
 	controllerpb.OperatorApi_AlterClientQuotas_FullMethodName:         RepeatOnce,

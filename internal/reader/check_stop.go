@@ -18,7 +18,8 @@ const harmsListedMax = 1000
 // ISR on fenced or stopping brokers do not count as in sync.
 //
 // CheckStop checks only partitions whose ISR contains the given broker. It also returns such a partition if it has too
-// few in-sync replicas already before the stop.
+// few in-sync replicas already before the stop. In addition, it returns the partitions with damaged offsets of which
+// the broker may have the last good copy.
 func (s *Server) CheckStop(ctx context.Context, r *controllerpb.CheckStopRequest) (*controllerpb.CheckStopResponse, error) {
 	im, err := s.source.Read(ctx, r.GetOptions())
 	if err != nil {
@@ -38,6 +39,7 @@ func (s *Server) CheckStop(ctx context.Context, r *controllerpb.CheckStopRequest
 			response.Harms = append(response.Harms, harm)
 		}
 	}
+	response.Harms = addLastCopies(im, id, response.Harms)
 	slices.SortFunc(response.Harms, func(a, b *controllerpb.StopHarm) int {
 		return cmp.Or(leaderlessFirst(a)-leaderlessFirst(b), cmp.Compare(a.GetTopic(), b.GetTopic()), cmp.Compare(a.GetPartition(), b.GetPartition()))
 	})

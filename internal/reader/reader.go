@@ -107,10 +107,13 @@ func describe(im *image.Image, t image.Topic, r *controllerpb.DescribeTopicsRequ
 	}
 	for i, p := range t.Partitions() {
 		reason := im.Unhealthy(t.Name(), p)
-		if r.GetUnhealthy() && reason == "" {
+		id := image.PartitionID{Topic: t.ID(), Partition: i}
+		damaged := im.DamageOf(id)
+		if r.GetUnhealthy() && reason == "" && len(damaged) == 0 {
 			continue
 		}
-		pd := &controllerpb.PartitionDescription{State: p.Record(image.PartitionID{Topic: t.ID(), Partition: i}), Reason: reason}
+		pd := &controllerpb.PartitionDescription{State: p.Record(id), Reason: reason}
+		addDamage(damaged, pd)
 		if r.GetStates() {
 			addStates(im, p, pd)
 		}

@@ -17,6 +17,8 @@ var grpcRights = map[string]Rights{
 	controllerpb.BrokerApi_AllocateProducerIds_FullMethodName: {Brokers: true},
 	controllerpb.BrokerApi_ReportDeletions_FullMethodName:     {Brokers: true},
 	controllerpb.MetadataStream_Follow_FullMethodName:         {Brokers: true},
+	controllerpb.BrokerApi_ReportDamage_FullMethodName:        {Brokers: true},
+	brokerpb.RepairApi_ReadCopy_FullMethodName:                {Brokers: true},
 	brokerpb.ReplicaApi_Fetch_FullMethodName:                  {Brokers: true},
 	brokerpb.TransactionApi_WriteMarkers_FullMethodName:       {Brokers: true},
 	brokerpb.TransactionApi_AddPartitions_FullMethodName:      {Brokers: true},
@@ -40,6 +42,10 @@ var grpcRights = map[string]Rights{
 	controllerpb.OperatorApi_AddController_FullMethodName:      {Administrative: true, Cluster: cluster(acl.Alter)},
 	controllerpb.OperatorApi_RemoveController_FullMethodName:   {Administrative: true, Cluster: cluster(acl.Alter)},
 	controllerpb.OperatorApi_TransferLeadership_FullMethodName: {Administrative: true, Cluster: cluster(acl.Alter)},
+
+	// A check reads whole logs from the disk, so the right to describe them is not enough.
+	brokerpb.RepairApi_VerifyReplicas_FullMethodName:        {Administrative: true, Cluster: cluster(acl.Alter)},
+	controllerpb.OperatorApi_SkipLostOffsets_FullMethodName: {Administrative: true, Cluster: cluster(acl.Alter)},
 
 	controllerpb.ReaderApi_DescribeTopics_FullMethodName:      nodesOr(Rights{Topic: acl.Describe}),
 	controllerpb.ReaderApi_ListReassignments_FullMethodName:   nodesOr(Rights{Topic: acl.Describe}),

@@ -15,6 +15,7 @@ import (
 //	NO_REASSIGNMENT_IN_PROGRESS     cancel: the partition is not being reassigned
 //	INVALID_REPLICA_ASSIGNMENT      cancel: all candidates for a clean election are replicas that the cancellation
 //	                                removes, and no original replica can be elected uncleanly
+//	INVALID_REPLICA_ASSIGNMENT      cancel: an original replica waits for a repair
 //	INVALID_REPLICA_ASSIGNMENT      start: no replicas, one that is not registered, or one twice
 //	INVALID_REPLICATION_FACTOR      start: the number of replicas would change, but the request forbids it (KIP-860)
 //	POLICY_VIOLATION                the whole request: more records or bytes than one batch may have
@@ -107,6 +108,10 @@ func (e *elector) cancelReassignment(id image.PartitionID, p image.Partition) (*
 		return nil, controllerpb.NewError(codeInvalidReplicaAssignment,
 			"none of the original replicas %s is in the %s %s, and unclean.leader.election.enable is off: let the reassignment end",
 			image.FormatReplicas(original), where, image.FormatReplicas(candidates))
+	}
+	if damage, waits := e.awaitsRepair(id, original, p.ISR); waits && !image.ContainsAll(original, p.Replicas) {
+		return nil, controllerpb.NewError(codeInvalidReplicaAssignment,
+			"%v, and a new replica may have the only good copy: cancel the reassignment when `quorate status` no longer shows the damage", damage)
 	}
 	c.isr = image.Intersect(p.ISR, original)
 	c.replicas, c.adding, c.removing, c.original = original, nil, nil, nil

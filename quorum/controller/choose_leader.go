@@ -131,7 +131,8 @@ func (e *elector) mode(id image.TopicID) electionMode {
 // these attempts in order:
 //
 //  1. A clean election: a member of the ISR or, if the ISR is empty, of the ELR. Depending on the mode, the preferred
-//     replica or the current leader comes first, then the other replicas in their order.
+//     replica or the current leader comes first, then the other replicas in their order. A damaged replica is chosen
+//     only if no whole one can lead.
 //  2. The last known leader, if ISR and ELR are empty and this replica can lead (KIP-966, KAFKA-19522). This counts as
 //     an unclean election, because the replica may have lost unsynced records when its machine crashed. But no other
 //     replica is known to have more records. A replica that has lost its whole log is not a last known leader.
@@ -140,8 +141,10 @@ func (e *elector) mode(id image.TopicID) electionMode {
 // A broker that will soon be fenced is chosen only in a clean election, and only if no other replica can lead.
 func (c *partitionChange) elect() (leader image.BrokerID, unclean bool) {
 	for _, grade := range c.elector.grades {
-		if x := c.electClean(grade); x != image.NoBroker {
-			return x, false
+		for _, whole := range []bool{true, false} {
+			if x := c.electClean(grade, whole); x != image.NoBroker {
+				return x, false
+			}
 		}
 	}
 	if x := c.lastKnownLeader(); x != image.NoBroker && c.elector.eligibility(x) == eligible {
@@ -157,10 +160,11 @@ func (c *partitionChange) elect() (leader image.BrokerID, unclean bool) {
 	return image.NoBroker, false
 }
 
-func (c *partitionChange) electClean(grade eligibility) image.BrokerID {
+// electClean holds a clean election. With whole, it chooses no replica with known damage.
+func (c *partitionChange) electClean(grade eligibility, whole bool) image.BrokerID {
 	valid := func(x image.BrokerID) bool {
 		in := image.Contains(c.isr, x) || len(c.isr) == 0 && image.Contains(c.elr, x)
-		return in && c.elector.eligibility(x) >= grade
+		return in && c.elector.eligibility(x) >= grade && (!whole || c.isWhole(x))
 	}
 	if c.mode == electPreferred && valid(c.replicas[0]) {
 		return c.replicas[0]

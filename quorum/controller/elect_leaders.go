@@ -123,6 +123,9 @@ func (e *elector) electByRequest(kind controllerpb.ElectionType, id image.Partit
 		if record, after := e.electPreferred(id, p); record != nil {
 			return record, after, nil
 		}
+		if damage, ok := e.im.Damage(id, p.Replicas[0]); ok {
+			return nil, p, controllerpb.NewError(codePreferredLeaderNotAvailable, "the preferred replica is damaged, %v: try again when it is repaired", damage)
+		}
 		return nil, p, controllerpb.NewError(codePreferredLeaderNotAvailable, "the preferred replica %v is fenced, shutting down or not in the ISR %s: bring it back into the ISR, or reassign the partition with another first replica",
 			p.Replicas[0], image.FormatReplicas(p.ISR))
 	}

@@ -162,6 +162,8 @@ func CheckLevels(im *image.Image, records []*metadatapb.Record) error {
 			return refusedBy(levelNeeded(image.FeatureMetadataVersion, first, version))
 		case version < image.SecurityMetadataVersion && needsSecurityVersion(r):
 			return refusedBy(levelNeeded(image.FeatureMetadataVersion, image.SecurityMetadataVersion, version))
+		case version < image.DurabilityMetadataVersion && r.GetReplicaDamage() != nil:
+			return refusedBy(levelNeeded(image.FeatureMetadataVersion, image.DurabilityMetadataVersion, version))
 		case elr < first && namesELR(r):
 			return refusedBy(levelNeeded(image.FeatureEligibleLeaderReplicas, first, elr))
 		case groups < groupConfigsLevel && r.GetConfig().GetResourceType() == metadatapb.ResourceType_RESOURCE_TYPE_GROUP && r.GetConfig().Value != nil:

@@ -108,6 +108,9 @@ func fuzzedAPIs(im *image.Image) []fuzzed {
 		}}),
 		fuzzedAPI("ReportDeletions", controller.ReportDeletions, &controllerpb.ReportDeletionsRequest{BrokerId: 1, BrokerEpoch: epoch(1), Deleted: [][]byte{topic("dropped")}},
 			&controllerpb.ReportDeletionsRequest{BrokerId: 2, BrokerEpoch: epoch(2), Failed: []*controllerpb.FailedDeletion{{TopicId: topic("dropped"), Failure: "disk"}}}),
+		fuzzedAPI("ReportDamage", controller.ReportDamage, &controllerpb.ReportDamageRequest{BrokerId: 0, BrokerEpoch: epoch(0), Replicas: []*metadatapb.ReplicaDamage{
+			{TopicId: topic("healthy"), Damaged: image.OffsetRanges{{Start: 3, End: 9}}.Records(), Lost: image.OffsetRanges{{Start: 4, End: 5}}.Records()}, {TopicId: topic("moving")}}}),
+		fuzzedAPI("SkipLostOffsets", controller.SkipLostOffsets, &controllerpb.SkipLostOffsetsRequest{Partitions: []*controllerpb.SkippablePartition{{Topic: "healthy"}}}),
 		fuzzedAPI("RegisterController", controller.RegisterController, &controllerpb.RegisterControllerRequest{ClusterId: testCluster, ControllerId: 1000, IncarnationId: id, DirectoryId: id,
 			Listeners: []*metadatapb.Listener{{Name: "GRPC", Host: "h", Port: 1}}, Features: registerRequest(1, "a", "b").Features}),
 		fuzzedAPI("CreateTopics", controller.CreateTopics, &controllerpb.CreateTopicsRequest{Topics: []*controllerpb.CreatableTopic{

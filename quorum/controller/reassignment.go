@@ -7,7 +7,7 @@ import (
 
 // completeReassignment completes the partition's reassignment if all final replicas are in the ISR (KIP-455). build
 // calls it for every change of a partition. It need not check min.insync.replicas (KAFKA-15665), because the new ISR
-// contains all replicas.
+// contains all replicas. But it removes no replica while a final one waits for a repair.
 func (c *partitionChange) completeReassignment() {
 	if len(c.adding) == 0 && len(c.removing) == 0 {
 		return
@@ -17,6 +17,9 @@ func (c *partitionChange) completeReassignment() {
 		isr, replicas = image.Without(c.isr, c.removing...), image.Without(c.replicas, c.removing...)
 	}
 	if len(isr) == 0 || len(replicas) == 0 || !image.ContainsAll(isr, replicas) {
+		return
+	}
+	if _, waits := c.elector.awaitsRepair(c.id, replicas, isr); waits && len(c.removing) > 0 {
 		return
 	}
 	c.isr, c.replicas = isr, replicas

@@ -43,6 +43,10 @@ func (s *script) operator() string {
 		return s.security()
 	case "elect":
 		return s.elect()
+	case "report-damage":
+		return s.reportDamage()
+	case "skip-lost":
+		return s.skipLost()
 	case "grow":
 		return s.grow()
 	case "reassign":

@@ -36,6 +36,8 @@ func (s sentence) text() string {
 		return s.operator() + " created the topic"
 	case controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_REMOVED:
 		return s.operator() + " deleted the topic"
+	case controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_DAMAGE:
+		return s.damage()
 	case controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_DELETED:
 		return fmt.Sprintf("broker %d removed its data", s.new("broker").GetNumber())
 	case controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_DELETION_FAILED:
@@ -121,6 +123,8 @@ func (s sentence) change() string {
 		return s.operator() + " cancelled the move"
 	case metadatapb.ChangeReason_CHANGE_REASON_REASSIGNMENT_COMPLETED:
 		return s.completed()
+	case metadatapb.ChangeReason_CHANGE_REASON_DAMAGE:
+		return "a whole replica leads instead of a damaged one"
 	case metadatapb.ChangeReason_CHANGE_REASON_CONFIG:
 		return s.config()
 	}

@@ -124,6 +124,10 @@ func (t *Tracker) record(r *metadatapb.Record) *controllerpb.PartitionEvent {
 		if t.is(k.PartitionChange.GetTopicId(), k.PartitionChange.GetPartition()) {
 			return t.change(k.PartitionChange)
 		}
+	case *metadatapb.Record_ReplicaDamage:
+		if t.is(k.ReplicaDamage.GetTopicId(), k.ReplicaDamage.GetPartition()) {
+			return damageEvent(k.ReplicaDamage)
+		}
 	case *metadatapb.Record_RemoveTopic:
 		if t.existence != existenceNo && bytes.Equal(k.RemoveTopic.GetTopicId(), t.topic[:]) {
 			return t.remove()

@@ -38,6 +38,10 @@ func Record(im *image.Image, r *metadatapb.Record) string {
 			Replicas(p.Replicas), Replicas(p.Isr), Leader(p.Leader))
 	case *metadatapb.Record_PartitionChange:
 		return change(im, k.PartitionChange)
+	case *metadatapb.Record_ReplicaDamage:
+		d, _ := image.DamageFrom(k.ReplicaDamage)
+		return fmt.Sprintf("ReplicaDamage %s-%d broker=%v damaged=[%v] lost=[%v] skipped=[%v]",
+			topic(im, k.ReplicaDamage.TopicId), d.Partition.Partition, d.Broker, d.Damaged, d.Lost, d.Skipped)
 	case *metadatapb.Record_RemoveTopic:
 		return "RemoveTopic " + topic(im, k.RemoveTopic.TopicId)
 	case *metadatapb.Record_ReplicasDeleted:

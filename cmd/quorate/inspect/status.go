@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/client"
+	brokerpb "github.com/quorate/quorate/proto/broker/v1"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
@@ -70,7 +71,11 @@ func ReadStatus(ctx context.Context, c *client.Client, quorum Quorum, answers []
 	if err != nil {
 		return nil, err
 	}
-	return NewStatus(quorum, brokers, unhealthy.Topics, moving, ReadNodes(ctx, c, answers, brokers)), nil
+	failing := make(chan []*brokerpb.DescribeReplicasResponse, 1)
+	go func() { failing <- ReadFailing(ctx, c, brokers) }() // a silent broker delays both reads only once
+	s := NewStatus(quorum, brokers, unhealthy.Topics, moving, ReadNodes(ctx, c, answers, brokers))
+	s.AddFailing(<-failing)
+	return s, nil
 }
 
 // ReadBrokers returns the registered brokers and the number of partitions that are being reassigned.
@@ -99,6 +104,7 @@ func NewStatus(quorum Quorum, brokers []*controllerpb.BrokerDescription, topics 
 	}
 	s.Disks = slices.DeleteFunc(s.Disks, func(d Disk) bool { return s.isDown(d.Node) }) // the caller may cache nodes
 	s.findProblems()
+	s.findDamage(topics)
 	return s
 }
 

@@ -560,8 +560,8 @@ type DescribeReplicasRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 1000.
 	Partitions []*ReplicaPartition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	// Return, instead of the named partitions, the followers on this broker that fail to copy their leader's log: at most
-	// 1000.
+	// Return, instead of the named partitions, the followers on this broker that fail to copy their leader's log, and the
+	// logs that cannot be read: at most 1000.
 	Failing       bool `protobuf:"varint,2,opt,name=failing,proto3" json:"failing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -755,7 +755,9 @@ type HeldReplica struct {
 	IdleMs      int64 `protobuf:"varint,11,opt,name=idle_ms,json=idleMs,proto3" json:"idle_ms,omitempty"`
 	LastGrownMs int64 `protobuf:"varint,12,opt,name=last_grown_ms,json=lastGrownMs,proto3" json:"last_grown_ms,omitempty"`
 	// Set in responses to requests for failing replicas.
-	CopyFailure   *CopyFailure `protobuf:"bytes,13,opt,name=copy_failure,json=copyFailure,proto3" json:"copy_failure,omitempty"`
+	CopyFailure *CopyFailure `protobuf:"bytes,13,opt,name=copy_failure,json=copyFailure,proto3" json:"copy_failure,omitempty"`
+	// Set in responses to requests for failing replicas.
+	LogFailure    *LogFailure `protobuf:"bytes,30,opt,name=log_failure,json=logFailure,proto3" json:"log_failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -881,6 +883,66 @@ func (x *HeldReplica) GetCopyFailure() *CopyFailure {
 	return nil
 }
 
+func (x *HeldReplica) GetLogFailure() *LogFailure {
+	if x != nil {
+		return x.LogFailure
+	}
+	return nil
+}
+
+// LogFailure describes why a log cannot be opened, or has damage that the metadata does not show.
+type LogFailure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicName     string                 `protobuf:"bytes,1,opt,name=topic_name,json=topicName,proto3" json:"topic_name,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogFailure) Reset() {
+	*x = LogFailure{}
+	mi := &file_broker_v1_broker_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogFailure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogFailure) ProtoMessage() {}
+
+func (x *LogFailure) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_v1_broker_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogFailure.ProtoReflect.Descriptor instead.
+func (*LogFailure) Descriptor() ([]byte, []int) {
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *LogFailure) GetTopicName() string {
+	if x != nil {
+		return x.TopicName
+	}
+	return ""
+}
+
+func (x *LogFailure) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // CopyFailure describes why a follower cannot copy its leader's log beyond its own log end offset.
 type CopyFailure struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -896,7 +958,7 @@ type CopyFailure struct {
 
 func (x *CopyFailure) Reset() {
 	*x = CopyFailure{}
-	mi := &file_broker_v1_broker_proto_msgTypes[10]
+	mi := &file_broker_v1_broker_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -908,7 +970,7 @@ func (x *CopyFailure) String() string {
 func (*CopyFailure) ProtoMessage() {}
 
 func (x *CopyFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_v1_broker_proto_msgTypes[10]
+	mi := &file_broker_v1_broker_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -921,7 +983,7 @@ func (x *CopyFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyFailure.ProtoReflect.Descriptor instead.
 func (*CopyFailure) Descriptor() ([]byte, []int) {
-	return file_broker_v1_broker_proto_rawDescGZIP(), []int{10}
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CopyFailure) GetTopicName() string {
@@ -961,7 +1023,7 @@ type WriteMarkersRequest struct {
 
 func (x *WriteMarkersRequest) Reset() {
 	*x = WriteMarkersRequest{}
-	mi := &file_broker_v1_broker_proto_msgTypes[11]
+	mi := &file_broker_v1_broker_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1035,7 @@ func (x *WriteMarkersRequest) String() string {
 func (*WriteMarkersRequest) ProtoMessage() {}
 
 func (x *WriteMarkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_v1_broker_proto_msgTypes[11]
+	mi := &file_broker_v1_broker_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1048,7 @@ func (x *WriteMarkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkersRequest.ProtoReflect.Descriptor instead.
 func (*WriteMarkersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_v1_broker_proto_rawDescGZIP(), []int{11}
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WriteMarkersRequest) GetMarkers() []*TransactionMarker {
@@ -1014,7 +1076,7 @@ type TransactionMarker struct {
 
 func (x *TransactionMarker) Reset() {
 	*x = TransactionMarker{}
-	mi := &file_broker_v1_broker_proto_msgTypes[12]
+	mi := &file_broker_v1_broker_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1026,7 +1088,7 @@ func (x *TransactionMarker) String() string {
 func (*TransactionMarker) ProtoMessage() {}
 
 func (x *TransactionMarker) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_v1_broker_proto_msgTypes[12]
+	mi := &file_broker_v1_broker_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1039,7 +1101,7 @@ func (x *TransactionMarker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionMarker.ProtoReflect.Descriptor instead.
 func (*TransactionMarker) Descriptor() ([]byte, []int) {
-	return file_broker_v1_broker_proto_rawDescGZIP(), []int{12}
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TransactionMarker) GetProducerId() int64 {
@@ -1101,7 +1163,7 @@ type WriteMarkersResponse struct {
 
 func (x *WriteMarkersResponse) Reset() {
 	*x = WriteMarkersResponse{}
-	mi := &file_broker_v1_broker_proto_msgTypes[13]
+	mi := &file_broker_v1_broker_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1175,7 @@ func (x *WriteMarkersResponse) String() string {
 func (*WriteMarkersResponse) ProtoMessage() {}
 
 func (x *WriteMarkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_v1_broker_proto_msgTypes[13]
+	mi := &file_broker_v1_broker_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1188,7 @@ func (x *WriteMarkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkersResponse.ProtoReflect.Descriptor instead.
 func (*WriteMarkersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_v1_broker_proto_rawDescGZIP(), []int{13}
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WriteMarkersResponse) GetErrorCodes() []int32 {
@@ -1154,7 +1216,7 @@ type AddPartitionsRequest struct {
 
 func (x *AddPartitionsRequest) Reset() {
 	*x = AddPartitionsRequest{}
-	mi := &file_broker_v1_broker_proto_msgTypes[14]
+	mi := &file_broker_v1_broker_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1228,7 @@ func (x *AddPartitionsRequest) String() string {
 func (*AddPartitionsRequest) ProtoMessage() {}
 
 func (x *AddPartitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_v1_broker_proto_msgTypes[14]
+	mi := &file_broker_v1_broker_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1241,7 @@ func (x *AddPartitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPartitionsRequest.ProtoReflect.Descriptor instead.
 func (*AddPartitionsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_v1_broker_proto_rawDescGZIP(), []int{14}
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AddPartitionsRequest) GetTransactionalId() string {
@@ -1241,7 +1303,7 @@ type TransactionTopic struct {
 
 func (x *TransactionTopic) Reset() {
 	*x = TransactionTopic{}
-	mi := &file_broker_v1_broker_proto_msgTypes[15]
+	mi := &file_broker_v1_broker_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1253,7 +1315,7 @@ func (x *TransactionTopic) String() string {
 func (*TransactionTopic) ProtoMessage() {}
 
 func (x *TransactionTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_v1_broker_proto_msgTypes[15]
+	mi := &file_broker_v1_broker_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1266,7 +1328,7 @@ func (x *TransactionTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionTopic.ProtoReflect.Descriptor instead.
 func (*TransactionTopic) Descriptor() ([]byte, []int) {
-	return file_broker_v1_broker_proto_rawDescGZIP(), []int{15}
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TransactionTopic) GetName() string {
@@ -1293,7 +1355,7 @@ type AddPartitionsResponse struct {
 
 func (x *AddPartitionsResponse) Reset() {
 	*x = AddPartitionsResponse{}
-	mi := &file_broker_v1_broker_proto_msgTypes[16]
+	mi := &file_broker_v1_broker_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1305,7 +1367,7 @@ func (x *AddPartitionsResponse) String() string {
 func (*AddPartitionsResponse) ProtoMessage() {}
 
 func (x *AddPartitionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_v1_broker_proto_msgTypes[16]
+	mi := &file_broker_v1_broker_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1318,7 +1380,7 @@ func (x *AddPartitionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPartitionsResponse.ProtoReflect.Descriptor instead.
 func (*AddPartitionsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_v1_broker_proto_rawDescGZIP(), []int{16}
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AddPartitionsResponse) GetErrorCode() int32 {
@@ -1394,7 +1456,7 @@ const file_broker_v1_broker_proto_rawDesc = "" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
 	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x12'\n" +
 	"\x0fmetadata_offset\x18\x03 \x01(\x03R\x0emetadataOffset\x12:\n" +
-	"\breplicas\x18\x04 \x03(\v2\x1e.quorate.broker.v1.HeldReplicaR\breplicas\"\x9a\x04\n" +
+	"\breplicas\x18\x04 \x03(\v2\x1e.quorate.broker.v1.HeldReplicaR\breplicas\"\xda\x04\n" +
 	"\vHeldReplica\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x122\n" +
@@ -1411,8 +1473,15 @@ const file_broker_v1_broker_proto_rawDesc = "" +
 	" \x01(\x03R\tsizeBytes\x12\x17\n" +
 	"\aidle_ms\x18\v \x01(\x03R\x06idleMs\x12\"\n" +
 	"\rlast_grown_ms\x18\f \x01(\x03R\vlastGrownMs\x12A\n" +
-	"\fcopy_failure\x18\r \x01(\v2\x1e.quorate.broker.v1.CopyFailureR\vcopyFailureB\r\n" +
-	"\v_last_epoch\"|\n" +
+	"\fcopy_failure\x18\r \x01(\v2\x1e.quorate.broker.v1.CopyFailureR\vcopyFailure\x12>\n" +
+	"\vlog_failure\x18\x1e \x01(\v2\x1d.quorate.broker.v1.LogFailureR\n" +
+	"logFailureB\r\n" +
+	"\v_last_epoch\"C\n" +
+	"\n" +
+	"LogFailure\x12\x1d\n" +
+	"\n" +
+	"topic_name\x18\x01 \x01(\tR\ttopicName\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"|\n" +
 	"\vCopyFailure\x12\x1d\n" +
 	"\n" +
 	"topic_name\x18\x01 \x01(\tR\ttopicName\x12\x1b\n" +
@@ -1477,7 +1546,7 @@ func file_broker_v1_broker_proto_rawDescGZIP() []byte {
 }
 
 var file_broker_v1_broker_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_broker_v1_broker_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_broker_v1_broker_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_broker_v1_broker_proto_goTypes = []any{
 	(ReplicaRole)(0),                 // 0: quorate.broker.v1.ReplicaRole
 	(*ReplicaFetchRequest)(nil),      // 1: quorate.broker.v1.ReplicaFetchRequest
@@ -1490,42 +1559,44 @@ var file_broker_v1_broker_proto_goTypes = []any{
 	(*ReplicaPartition)(nil),         // 8: quorate.broker.v1.ReplicaPartition
 	(*DescribeReplicasResponse)(nil), // 9: quorate.broker.v1.DescribeReplicasResponse
 	(*HeldReplica)(nil),              // 10: quorate.broker.v1.HeldReplica
-	(*CopyFailure)(nil),              // 11: quorate.broker.v1.CopyFailure
-	(*WriteMarkersRequest)(nil),      // 12: quorate.broker.v1.WriteMarkersRequest
-	(*TransactionMarker)(nil),        // 13: quorate.broker.v1.TransactionMarker
-	(*WriteMarkersResponse)(nil),     // 14: quorate.broker.v1.WriteMarkersResponse
-	(*AddPartitionsRequest)(nil),     // 15: quorate.broker.v1.AddPartitionsRequest
-	(*TransactionTopic)(nil),         // 16: quorate.broker.v1.TransactionTopic
-	(*AddPartitionsResponse)(nil),    // 17: quorate.broker.v1.AddPartitionsResponse
-	(*v1.Error)(nil),                 // 18: quorate.controller.v1.Error
+	(*LogFailure)(nil),               // 11: quorate.broker.v1.LogFailure
+	(*CopyFailure)(nil),              // 12: quorate.broker.v1.CopyFailure
+	(*WriteMarkersRequest)(nil),      // 13: quorate.broker.v1.WriteMarkersRequest
+	(*TransactionMarker)(nil),        // 14: quorate.broker.v1.TransactionMarker
+	(*WriteMarkersResponse)(nil),     // 15: quorate.broker.v1.WriteMarkersResponse
+	(*AddPartitionsRequest)(nil),     // 16: quorate.broker.v1.AddPartitionsRequest
+	(*TransactionTopic)(nil),         // 17: quorate.broker.v1.TransactionTopic
+	(*AddPartitionsResponse)(nil),    // 18: quorate.broker.v1.AddPartitionsResponse
+	(*v1.Error)(nil),                 // 19: quorate.controller.v1.Error
 }
 var file_broker_v1_broker_proto_depIdxs = []int32{
 	2,  // 0: quorate.broker.v1.ReplicaFetchRequest.partitions:type_name -> quorate.broker.v1.FetchPartition
 	3,  // 1: quorate.broker.v1.ReplicaFetchRequest.forgotten:type_name -> quorate.broker.v1.ForgottenPartition
-	18, // 2: quorate.broker.v1.ReplicaFetchResponse.error:type_name -> quorate.controller.v1.Error
+	19, // 2: quorate.broker.v1.ReplicaFetchResponse.error:type_name -> quorate.controller.v1.Error
 	5,  // 3: quorate.broker.v1.ReplicaFetchResponse.partitions:type_name -> quorate.broker.v1.FetchedPartition
-	18, // 4: quorate.broker.v1.FetchedPartition.error:type_name -> quorate.controller.v1.Error
+	19, // 4: quorate.broker.v1.FetchedPartition.error:type_name -> quorate.controller.v1.Error
 	6,  // 5: quorate.broker.v1.FetchedPartition.diverging:type_name -> quorate.broker.v1.EpochEndOffset
 	8,  // 6: quorate.broker.v1.DescribeReplicasRequest.partitions:type_name -> quorate.broker.v1.ReplicaPartition
 	10, // 7: quorate.broker.v1.DescribeReplicasResponse.replicas:type_name -> quorate.broker.v1.HeldReplica
-	18, // 8: quorate.broker.v1.HeldReplica.error:type_name -> quorate.controller.v1.Error
+	19, // 8: quorate.broker.v1.HeldReplica.error:type_name -> quorate.controller.v1.Error
 	0,  // 9: quorate.broker.v1.HeldReplica.role:type_name -> quorate.broker.v1.ReplicaRole
-	11, // 10: quorate.broker.v1.HeldReplica.copy_failure:type_name -> quorate.broker.v1.CopyFailure
-	13, // 11: quorate.broker.v1.WriteMarkersRequest.markers:type_name -> quorate.broker.v1.TransactionMarker
-	16, // 12: quorate.broker.v1.AddPartitionsRequest.topics:type_name -> quorate.broker.v1.TransactionTopic
-	1,  // 13: quorate.broker.v1.ReplicaApi.Fetch:input_type -> quorate.broker.v1.ReplicaFetchRequest
-	7,  // 14: quorate.broker.v1.ReplicaStatusApi.DescribeReplicas:input_type -> quorate.broker.v1.DescribeReplicasRequest
-	12, // 15: quorate.broker.v1.TransactionApi.WriteMarkers:input_type -> quorate.broker.v1.WriteMarkersRequest
-	15, // 16: quorate.broker.v1.TransactionApi.AddPartitions:input_type -> quorate.broker.v1.AddPartitionsRequest
-	4,  // 17: quorate.broker.v1.ReplicaApi.Fetch:output_type -> quorate.broker.v1.ReplicaFetchResponse
-	9,  // 18: quorate.broker.v1.ReplicaStatusApi.DescribeReplicas:output_type -> quorate.broker.v1.DescribeReplicasResponse
-	14, // 19: quorate.broker.v1.TransactionApi.WriteMarkers:output_type -> quorate.broker.v1.WriteMarkersResponse
-	17, // 20: quorate.broker.v1.TransactionApi.AddPartitions:output_type -> quorate.broker.v1.AddPartitionsResponse
-	17, // [17:21] is the sub-list for method output_type
-	13, // [13:17] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	12, // 10: quorate.broker.v1.HeldReplica.copy_failure:type_name -> quorate.broker.v1.CopyFailure
+	11, // 11: quorate.broker.v1.HeldReplica.log_failure:type_name -> quorate.broker.v1.LogFailure
+	14, // 12: quorate.broker.v1.WriteMarkersRequest.markers:type_name -> quorate.broker.v1.TransactionMarker
+	17, // 13: quorate.broker.v1.AddPartitionsRequest.topics:type_name -> quorate.broker.v1.TransactionTopic
+	1,  // 14: quorate.broker.v1.ReplicaApi.Fetch:input_type -> quorate.broker.v1.ReplicaFetchRequest
+	7,  // 15: quorate.broker.v1.ReplicaStatusApi.DescribeReplicas:input_type -> quorate.broker.v1.DescribeReplicasRequest
+	13, // 16: quorate.broker.v1.TransactionApi.WriteMarkers:input_type -> quorate.broker.v1.WriteMarkersRequest
+	16, // 17: quorate.broker.v1.TransactionApi.AddPartitions:input_type -> quorate.broker.v1.AddPartitionsRequest
+	4,  // 18: quorate.broker.v1.ReplicaApi.Fetch:output_type -> quorate.broker.v1.ReplicaFetchResponse
+	9,  // 19: quorate.broker.v1.ReplicaStatusApi.DescribeReplicas:output_type -> quorate.broker.v1.DescribeReplicasResponse
+	15, // 20: quorate.broker.v1.TransactionApi.WriteMarkers:output_type -> quorate.broker.v1.WriteMarkersResponse
+	18, // 21: quorate.broker.v1.TransactionApi.AddPartitions:output_type -> quorate.broker.v1.AddPartitionsResponse
+	18, // [18:22] is the sub-list for method output_type
+	14, // [14:18] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_broker_v1_broker_proto_init() }
@@ -1542,7 +1613,7 @@ func file_broker_v1_broker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_v1_broker_proto_rawDesc), len(file_broker_v1_broker_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

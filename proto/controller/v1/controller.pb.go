@@ -3661,7 +3661,7 @@ var File_controller_v1_controller_proto protoreflect.FileDescriptor
 
 const file_controller_v1_controller_proto_rawDesc = "" +
 	"\n" +
-	"\x1econtroller/v1/controller.proto\x12\x15quorate.controller.v1\x1a\x1econtroller/v1/error_code.proto\x1a\x1acontroller/v1/quorum.proto\x1a\x1ccontroller/v1/security.proto\x1a\x18metadata/v1/record.proto\"\xfb\x04\n" +
+	"\x1econtroller/v1/controller.proto\x12\x15quorate.controller.v1\x1a\x1acontroller/v1/damage.proto\x1a\x1econtroller/v1/error_code.proto\x1a\x1acontroller/v1/quorum.proto\x1a\x1ccontroller/v1/security.proto\x1a\x18metadata/v1/record.proto\"\xfb\x04\n" +
 	"\x15RegisterBrokerRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -3961,20 +3961,22 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\x1fFEATURE_UPDATE_TYPE_UNSPECIFIED\x10\x00\x12\x1f\n" +
 	"\x1bFEATURE_UPDATE_TYPE_UPGRADE\x10\x01\x12&\n" +
 	"\"FEATURE_UPDATE_TYPE_SAFE_DOWNGRADE\x10\x02\x12(\n" +
-	"$FEATURE_UPDATE_TYPE_UNSAFE_DOWNGRADE\x10\x032\xcb\x04\n" +
+	"$FEATURE_UPDATE_TYPE_UNSAFE_DOWNGRADE\x10\x032\xb4\x05\n" +
 	"\tBrokerApi\x12m\n" +
 	"\x0eRegisterBroker\x12,.quorate.controller.v1.RegisterBrokerRequest\x1a-.quorate.controller.v1.RegisterBrokerResponse\x12p\n" +
 	"\x0fBrokerHeartbeat\x12-.quorate.controller.v1.BrokerHeartbeatRequest\x1a..quorate.controller.v1.BrokerHeartbeatResponse\x12m\n" +
 	"\x0eAlterPartition\x12,.quorate.controller.v1.AlterPartitionRequest\x1a-.quorate.controller.v1.AlterPartitionResponse\x12|\n" +
-	"\x13AllocateProducerIds\x121.quorate.controller.v1.AllocateProducerIdsRequest\x1a2.quorate.controller.v1.AllocateProducerIdsResponse\x12p\n" +
-	"\x0fReportDeletions\x12-.quorate.controller.v1.ReportDeletionsRequest\x1a..quorate.controller.v1.ReportDeletionsResponse2\xbb\x0e\n" +
+	"\x13AllocateProducerIds\x121.quorate.controller.v1.AllocateProducerIdsRequest\x1a2.quorate.controller.v1.AllocateProducerIdsResponse\x12g\n" +
+	"\fReportDamage\x12*.quorate.controller.v1.ReportDamageRequest\x1a+.quorate.controller.v1.ReportDamageResponse\x12p\n" +
+	"\x0fReportDeletions\x12-.quorate.controller.v1.ReportDeletionsRequest\x1a..quorate.controller.v1.ReportDeletionsResponse2\xad\x0f\n" +
 	"\vOperatorApi\x12g\n" +
 	"\fCreateTopics\x12*.quorate.controller.v1.CreateTopicsRequest\x1a+.quorate.controller.v1.CreateTopicsResponse\x12g\n" +
 	"\fDeleteTopics\x12*.quorate.controller.v1.DeleteTopicsRequest\x1a+.quorate.controller.v1.DeleteTopicsResponse\x12s\n" +
 	"\x10CreatePartitions\x12..quorate.controller.v1.CreatePartitionsRequest\x1a/.quorate.controller.v1.CreatePartitionsResponse\x12g\n" +
 	"\fAlterConfigs\x12*.quorate.controller.v1.AlterConfigsRequest\x1a+.quorate.controller.v1.AlterConfigsResponse\x12g\n" +
 	"\fElectLeaders\x12*.quorate.controller.v1.ElectLeadersRequest\x1a+.quorate.controller.v1.ElectLeadersResponse\x12\x94\x01\n" +
-	"\x1bAlterPartitionReassignments\x129.quorate.controller.v1.AlterPartitionReassignmentsRequest\x1a:.quorate.controller.v1.AlterPartitionReassignmentsResponse\x12s\n" +
+	"\x1bAlterPartitionReassignments\x129.quorate.controller.v1.AlterPartitionReassignmentsRequest\x1a:.quorate.controller.v1.AlterPartitionReassignmentsResponse\x12p\n" +
+	"\x0fSkipLostOffsets\x12-.quorate.controller.v1.SkipLostOffsetsRequest\x1a..quorate.controller.v1.SkipLostOffsetsResponse\x12s\n" +
 	"\x10UnregisterBroker\x12..quorate.controller.v1.UnregisterBrokerRequest\x1a/.quorate.controller.v1.UnregisterBrokerResponse\x12m\n" +
 	"\x0eUpdateFeatures\x12,.quorate.controller.v1.UpdateFeaturesRequest\x1a-.quorate.controller.v1.UpdateFeaturesResponse\x12m\n" +
 	"\x0eConfirmLineage\x12,.quorate.controller.v1.ConfirmLineageRequest\x1a-.quorate.controller.v1.ConfirmLineageResponse\x12j\n" +
@@ -4071,20 +4073,24 @@ var file_controller_v1_controller_proto_goTypes = []any{
 	(*v1.Record)(nil),                           // 63: quorate.metadata.v1.Record
 	(*v1.BrokerIds)(nil),                        // 64: quorate.metadata.v1.BrokerIds
 	(v1.ResourceType)(0),                        // 65: quorate.metadata.v1.ResourceType
-	(*AddControllerRequest)(nil),                // 66: quorate.controller.v1.AddControllerRequest
-	(*RemoveControllerRequest)(nil),             // 67: quorate.controller.v1.RemoveControllerRequest
-	(*TransferLeadershipRequest)(nil),           // 68: quorate.controller.v1.TransferLeadershipRequest
-	(*CreateAclsRequest)(nil),                   // 69: quorate.controller.v1.CreateAclsRequest
-	(*DeleteAclsRequest)(nil),                   // 70: quorate.controller.v1.DeleteAclsRequest
-	(*AlterUserScramCredentialsRequest)(nil),    // 71: quorate.controller.v1.AlterUserScramCredentialsRequest
-	(*AlterClientQuotasRequest)(nil),            // 72: quorate.controller.v1.AlterClientQuotasRequest
-	(*AddControllerResponse)(nil),               // 73: quorate.controller.v1.AddControllerResponse
-	(*RemoveControllerResponse)(nil),            // 74: quorate.controller.v1.RemoveControllerResponse
-	(*TransferLeadershipResponse)(nil),          // 75: quorate.controller.v1.TransferLeadershipResponse
-	(*CreateAclsResponse)(nil),                  // 76: quorate.controller.v1.CreateAclsResponse
-	(*DeleteAclsResponse)(nil),                  // 77: quorate.controller.v1.DeleteAclsResponse
-	(*AlterUserScramCredentialsResponse)(nil),   // 78: quorate.controller.v1.AlterUserScramCredentialsResponse
-	(*AlterClientQuotasResponse)(nil),           // 79: quorate.controller.v1.AlterClientQuotasResponse
+	(*ReportDamageRequest)(nil),                 // 66: quorate.controller.v1.ReportDamageRequest
+	(*SkipLostOffsetsRequest)(nil),              // 67: quorate.controller.v1.SkipLostOffsetsRequest
+	(*AddControllerRequest)(nil),                // 68: quorate.controller.v1.AddControllerRequest
+	(*RemoveControllerRequest)(nil),             // 69: quorate.controller.v1.RemoveControllerRequest
+	(*TransferLeadershipRequest)(nil),           // 70: quorate.controller.v1.TransferLeadershipRequest
+	(*CreateAclsRequest)(nil),                   // 71: quorate.controller.v1.CreateAclsRequest
+	(*DeleteAclsRequest)(nil),                   // 72: quorate.controller.v1.DeleteAclsRequest
+	(*AlterUserScramCredentialsRequest)(nil),    // 73: quorate.controller.v1.AlterUserScramCredentialsRequest
+	(*AlterClientQuotasRequest)(nil),            // 74: quorate.controller.v1.AlterClientQuotasRequest
+	(*ReportDamageResponse)(nil),                // 75: quorate.controller.v1.ReportDamageResponse
+	(*SkipLostOffsetsResponse)(nil),             // 76: quorate.controller.v1.SkipLostOffsetsResponse
+	(*AddControllerResponse)(nil),               // 77: quorate.controller.v1.AddControllerResponse
+	(*RemoveControllerResponse)(nil),            // 78: quorate.controller.v1.RemoveControllerResponse
+	(*TransferLeadershipResponse)(nil),          // 79: quorate.controller.v1.TransferLeadershipResponse
+	(*CreateAclsResponse)(nil),                  // 80: quorate.controller.v1.CreateAclsResponse
+	(*DeleteAclsResponse)(nil),                  // 81: quorate.controller.v1.DeleteAclsResponse
+	(*AlterUserScramCredentialsResponse)(nil),   // 82: quorate.controller.v1.AlterUserScramCredentialsResponse
+	(*AlterClientQuotasResponse)(nil),           // 83: quorate.controller.v1.AlterClientQuotasResponse
 }
 var file_controller_v1_controller_proto_depIdxs = []int32{
 	56, // 0: quorate.controller.v1.RegisterBrokerRequest.listeners:type_name -> quorate.metadata.v1.Listener
@@ -4147,48 +4153,52 @@ var file_controller_v1_controller_proto_depIdxs = []int32{
 	6,  // 57: quorate.controller.v1.BrokerApi.BrokerHeartbeat:input_type -> quorate.controller.v1.BrokerHeartbeatRequest
 	8,  // 58: quorate.controller.v1.BrokerApi.AlterPartition:input_type -> quorate.controller.v1.AlterPartitionRequest
 	15, // 59: quorate.controller.v1.BrokerApi.AllocateProducerIds:input_type -> quorate.controller.v1.AllocateProducerIdsRequest
-	17, // 60: quorate.controller.v1.BrokerApi.ReportDeletions:input_type -> quorate.controller.v1.ReportDeletionsRequest
-	20, // 61: quorate.controller.v1.OperatorApi.CreateTopics:input_type -> quorate.controller.v1.CreateTopicsRequest
-	26, // 62: quorate.controller.v1.OperatorApi.DeleteTopics:input_type -> quorate.controller.v1.DeleteTopicsRequest
-	30, // 63: quorate.controller.v1.OperatorApi.CreatePartitions:input_type -> quorate.controller.v1.CreatePartitionsRequest
-	34, // 64: quorate.controller.v1.OperatorApi.AlterConfigs:input_type -> quorate.controller.v1.AlterConfigsRequest
-	39, // 65: quorate.controller.v1.OperatorApi.ElectLeaders:input_type -> quorate.controller.v1.ElectLeadersRequest
-	43, // 66: quorate.controller.v1.OperatorApi.AlterPartitionReassignments:input_type -> quorate.controller.v1.AlterPartitionReassignmentsRequest
-	47, // 67: quorate.controller.v1.OperatorApi.UnregisterBroker:input_type -> quorate.controller.v1.UnregisterBrokerRequest
-	49, // 68: quorate.controller.v1.OperatorApi.UpdateFeatures:input_type -> quorate.controller.v1.UpdateFeaturesRequest
-	54, // 69: quorate.controller.v1.OperatorApi.ConfirmLineage:input_type -> quorate.controller.v1.ConfirmLineageRequest
-	66, // 70: quorate.controller.v1.OperatorApi.AddController:input_type -> quorate.controller.v1.AddControllerRequest
-	67, // 71: quorate.controller.v1.OperatorApi.RemoveController:input_type -> quorate.controller.v1.RemoveControllerRequest
-	68, // 72: quorate.controller.v1.OperatorApi.TransferLeadership:input_type -> quorate.controller.v1.TransferLeadershipRequest
-	69, // 73: quorate.controller.v1.OperatorApi.CreateAcls:input_type -> quorate.controller.v1.CreateAclsRequest
-	70, // 74: quorate.controller.v1.OperatorApi.DeleteAcls:input_type -> quorate.controller.v1.DeleteAclsRequest
-	71, // 75: quorate.controller.v1.OperatorApi.AlterUserScramCredentials:input_type -> quorate.controller.v1.AlterUserScramCredentialsRequest
-	72, // 76: quorate.controller.v1.OperatorApi.AlterClientQuotas:input_type -> quorate.controller.v1.AlterClientQuotasRequest
-	52, // 77: quorate.controller.v1.ControllerApi.RegisterController:input_type -> quorate.controller.v1.RegisterControllerRequest
-	5,  // 78: quorate.controller.v1.BrokerApi.RegisterBroker:output_type -> quorate.controller.v1.RegisterBrokerResponse
-	7,  // 79: quorate.controller.v1.BrokerApi.BrokerHeartbeat:output_type -> quorate.controller.v1.BrokerHeartbeatResponse
-	12, // 80: quorate.controller.v1.BrokerApi.AlterPartition:output_type -> quorate.controller.v1.AlterPartitionResponse
-	16, // 81: quorate.controller.v1.BrokerApi.AllocateProducerIds:output_type -> quorate.controller.v1.AllocateProducerIdsResponse
-	19, // 82: quorate.controller.v1.BrokerApi.ReportDeletions:output_type -> quorate.controller.v1.ReportDeletionsResponse
-	24, // 83: quorate.controller.v1.OperatorApi.CreateTopics:output_type -> quorate.controller.v1.CreateTopicsResponse
-	28, // 84: quorate.controller.v1.OperatorApi.DeleteTopics:output_type -> quorate.controller.v1.DeleteTopicsResponse
-	32, // 85: quorate.controller.v1.OperatorApi.CreatePartitions:output_type -> quorate.controller.v1.CreatePartitionsResponse
-	37, // 86: quorate.controller.v1.OperatorApi.AlterConfigs:output_type -> quorate.controller.v1.AlterConfigsResponse
-	41, // 87: quorate.controller.v1.OperatorApi.ElectLeaders:output_type -> quorate.controller.v1.ElectLeadersResponse
-	45, // 88: quorate.controller.v1.OperatorApi.AlterPartitionReassignments:output_type -> quorate.controller.v1.AlterPartitionReassignmentsResponse
-	48, // 89: quorate.controller.v1.OperatorApi.UnregisterBroker:output_type -> quorate.controller.v1.UnregisterBrokerResponse
-	51, // 90: quorate.controller.v1.OperatorApi.UpdateFeatures:output_type -> quorate.controller.v1.UpdateFeaturesResponse
-	55, // 91: quorate.controller.v1.OperatorApi.ConfirmLineage:output_type -> quorate.controller.v1.ConfirmLineageResponse
-	73, // 92: quorate.controller.v1.OperatorApi.AddController:output_type -> quorate.controller.v1.AddControllerResponse
-	74, // 93: quorate.controller.v1.OperatorApi.RemoveController:output_type -> quorate.controller.v1.RemoveControllerResponse
-	75, // 94: quorate.controller.v1.OperatorApi.TransferLeadership:output_type -> quorate.controller.v1.TransferLeadershipResponse
-	76, // 95: quorate.controller.v1.OperatorApi.CreateAcls:output_type -> quorate.controller.v1.CreateAclsResponse
-	77, // 96: quorate.controller.v1.OperatorApi.DeleteAcls:output_type -> quorate.controller.v1.DeleteAclsResponse
-	78, // 97: quorate.controller.v1.OperatorApi.AlterUserScramCredentials:output_type -> quorate.controller.v1.AlterUserScramCredentialsResponse
-	79, // 98: quorate.controller.v1.OperatorApi.AlterClientQuotas:output_type -> quorate.controller.v1.AlterClientQuotasResponse
-	53, // 99: quorate.controller.v1.ControllerApi.RegisterController:output_type -> quorate.controller.v1.RegisterControllerResponse
-	78, // [78:100] is the sub-list for method output_type
-	56, // [56:78] is the sub-list for method input_type
+	66, // 60: quorate.controller.v1.BrokerApi.ReportDamage:input_type -> quorate.controller.v1.ReportDamageRequest
+	17, // 61: quorate.controller.v1.BrokerApi.ReportDeletions:input_type -> quorate.controller.v1.ReportDeletionsRequest
+	20, // 62: quorate.controller.v1.OperatorApi.CreateTopics:input_type -> quorate.controller.v1.CreateTopicsRequest
+	26, // 63: quorate.controller.v1.OperatorApi.DeleteTopics:input_type -> quorate.controller.v1.DeleteTopicsRequest
+	30, // 64: quorate.controller.v1.OperatorApi.CreatePartitions:input_type -> quorate.controller.v1.CreatePartitionsRequest
+	34, // 65: quorate.controller.v1.OperatorApi.AlterConfigs:input_type -> quorate.controller.v1.AlterConfigsRequest
+	39, // 66: quorate.controller.v1.OperatorApi.ElectLeaders:input_type -> quorate.controller.v1.ElectLeadersRequest
+	43, // 67: quorate.controller.v1.OperatorApi.AlterPartitionReassignments:input_type -> quorate.controller.v1.AlterPartitionReassignmentsRequest
+	67, // 68: quorate.controller.v1.OperatorApi.SkipLostOffsets:input_type -> quorate.controller.v1.SkipLostOffsetsRequest
+	47, // 69: quorate.controller.v1.OperatorApi.UnregisterBroker:input_type -> quorate.controller.v1.UnregisterBrokerRequest
+	49, // 70: quorate.controller.v1.OperatorApi.UpdateFeatures:input_type -> quorate.controller.v1.UpdateFeaturesRequest
+	54, // 71: quorate.controller.v1.OperatorApi.ConfirmLineage:input_type -> quorate.controller.v1.ConfirmLineageRequest
+	68, // 72: quorate.controller.v1.OperatorApi.AddController:input_type -> quorate.controller.v1.AddControllerRequest
+	69, // 73: quorate.controller.v1.OperatorApi.RemoveController:input_type -> quorate.controller.v1.RemoveControllerRequest
+	70, // 74: quorate.controller.v1.OperatorApi.TransferLeadership:input_type -> quorate.controller.v1.TransferLeadershipRequest
+	71, // 75: quorate.controller.v1.OperatorApi.CreateAcls:input_type -> quorate.controller.v1.CreateAclsRequest
+	72, // 76: quorate.controller.v1.OperatorApi.DeleteAcls:input_type -> quorate.controller.v1.DeleteAclsRequest
+	73, // 77: quorate.controller.v1.OperatorApi.AlterUserScramCredentials:input_type -> quorate.controller.v1.AlterUserScramCredentialsRequest
+	74, // 78: quorate.controller.v1.OperatorApi.AlterClientQuotas:input_type -> quorate.controller.v1.AlterClientQuotasRequest
+	52, // 79: quorate.controller.v1.ControllerApi.RegisterController:input_type -> quorate.controller.v1.RegisterControllerRequest
+	5,  // 80: quorate.controller.v1.BrokerApi.RegisterBroker:output_type -> quorate.controller.v1.RegisterBrokerResponse
+	7,  // 81: quorate.controller.v1.BrokerApi.BrokerHeartbeat:output_type -> quorate.controller.v1.BrokerHeartbeatResponse
+	12, // 82: quorate.controller.v1.BrokerApi.AlterPartition:output_type -> quorate.controller.v1.AlterPartitionResponse
+	16, // 83: quorate.controller.v1.BrokerApi.AllocateProducerIds:output_type -> quorate.controller.v1.AllocateProducerIdsResponse
+	75, // 84: quorate.controller.v1.BrokerApi.ReportDamage:output_type -> quorate.controller.v1.ReportDamageResponse
+	19, // 85: quorate.controller.v1.BrokerApi.ReportDeletions:output_type -> quorate.controller.v1.ReportDeletionsResponse
+	24, // 86: quorate.controller.v1.OperatorApi.CreateTopics:output_type -> quorate.controller.v1.CreateTopicsResponse
+	28, // 87: quorate.controller.v1.OperatorApi.DeleteTopics:output_type -> quorate.controller.v1.DeleteTopicsResponse
+	32, // 88: quorate.controller.v1.OperatorApi.CreatePartitions:output_type -> quorate.controller.v1.CreatePartitionsResponse
+	37, // 89: quorate.controller.v1.OperatorApi.AlterConfigs:output_type -> quorate.controller.v1.AlterConfigsResponse
+	41, // 90: quorate.controller.v1.OperatorApi.ElectLeaders:output_type -> quorate.controller.v1.ElectLeadersResponse
+	45, // 91: quorate.controller.v1.OperatorApi.AlterPartitionReassignments:output_type -> quorate.controller.v1.AlterPartitionReassignmentsResponse
+	76, // 92: quorate.controller.v1.OperatorApi.SkipLostOffsets:output_type -> quorate.controller.v1.SkipLostOffsetsResponse
+	48, // 93: quorate.controller.v1.OperatorApi.UnregisterBroker:output_type -> quorate.controller.v1.UnregisterBrokerResponse
+	51, // 94: quorate.controller.v1.OperatorApi.UpdateFeatures:output_type -> quorate.controller.v1.UpdateFeaturesResponse
+	55, // 95: quorate.controller.v1.OperatorApi.ConfirmLineage:output_type -> quorate.controller.v1.ConfirmLineageResponse
+	77, // 96: quorate.controller.v1.OperatorApi.AddController:output_type -> quorate.controller.v1.AddControllerResponse
+	78, // 97: quorate.controller.v1.OperatorApi.RemoveController:output_type -> quorate.controller.v1.RemoveControllerResponse
+	79, // 98: quorate.controller.v1.OperatorApi.TransferLeadership:output_type -> quorate.controller.v1.TransferLeadershipResponse
+	80, // 99: quorate.controller.v1.OperatorApi.CreateAcls:output_type -> quorate.controller.v1.CreateAclsResponse
+	81, // 100: quorate.controller.v1.OperatorApi.DeleteAcls:output_type -> quorate.controller.v1.DeleteAclsResponse
+	82, // 101: quorate.controller.v1.OperatorApi.AlterUserScramCredentials:output_type -> quorate.controller.v1.AlterUserScramCredentialsResponse
+	83, // 102: quorate.controller.v1.OperatorApi.AlterClientQuotas:output_type -> quorate.controller.v1.AlterClientQuotasResponse
+	53, // 103: quorate.controller.v1.ControllerApi.RegisterController:output_type -> quorate.controller.v1.RegisterControllerResponse
+	80, // [80:104] is the sub-list for method output_type
+	56, // [56:80] is the sub-list for method input_type
 	56, // [56:56] is the sub-list for extension type_name
 	56, // [56:56] is the sub-list for extension extendee
 	0,  // [0:56] is the sub-list for field type_name
@@ -4199,6 +4209,7 @@ func file_controller_v1_controller_proto_init() {
 	if File_controller_v1_controller_proto != nil {
 		return
 	}
+	file_controller_v1_damage_proto_init()
 	file_controller_v1_error_code_proto_init()
 	file_controller_v1_quorum_proto_init()
 	file_controller_v1_security_proto_init()

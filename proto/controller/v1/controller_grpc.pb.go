@@ -25,6 +25,7 @@ const (
 	BrokerApi_BrokerHeartbeat_FullMethodName     = "/quorate.controller.v1.BrokerApi/BrokerHeartbeat"
 	BrokerApi_AlterPartition_FullMethodName      = "/quorate.controller.v1.BrokerApi/AlterPartition"
 	BrokerApi_AllocateProducerIds_FullMethodName = "/quorate.controller.v1.BrokerApi/AllocateProducerIds"
+	BrokerApi_ReportDamage_FullMethodName        = "/quorate.controller.v1.BrokerApi/ReportDamage"
 	BrokerApi_ReportDeletions_FullMethodName     = "/quorate.controller.v1.BrokerApi/ReportDeletions"
 )
 
@@ -38,6 +39,7 @@ type BrokerApiClient interface {
 	BrokerHeartbeat(ctx context.Context, in *BrokerHeartbeatRequest, opts ...grpc.CallOption) (*BrokerHeartbeatResponse, error)
 	AlterPartition(ctx context.Context, in *AlterPartitionRequest, opts ...grpc.CallOption) (*AlterPartitionResponse, error)
 	AllocateProducerIds(ctx context.Context, in *AllocateProducerIdsRequest, opts ...grpc.CallOption) (*AllocateProducerIdsResponse, error)
+	ReportDamage(ctx context.Context, in *ReportDamageRequest, opts ...grpc.CallOption) (*ReportDamageResponse, error)
 	ReportDeletions(ctx context.Context, in *ReportDeletionsRequest, opts ...grpc.CallOption) (*ReportDeletionsResponse, error)
 }
 
@@ -89,6 +91,16 @@ func (c *brokerApiClient) AllocateProducerIds(ctx context.Context, in *AllocateP
 	return out, nil
 }
 
+func (c *brokerApiClient) ReportDamage(ctx context.Context, in *ReportDamageRequest, opts ...grpc.CallOption) (*ReportDamageResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportDamageResponse)
+	err := c.cc.Invoke(ctx, BrokerApi_ReportDamage_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *brokerApiClient) ReportDeletions(ctx context.Context, in *ReportDeletionsRequest, opts ...grpc.CallOption) (*ReportDeletionsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReportDeletionsResponse)
@@ -109,6 +121,7 @@ type BrokerApiServer interface {
 	BrokerHeartbeat(context.Context, *BrokerHeartbeatRequest) (*BrokerHeartbeatResponse, error)
 	AlterPartition(context.Context, *AlterPartitionRequest) (*AlterPartitionResponse, error)
 	AllocateProducerIds(context.Context, *AllocateProducerIdsRequest) (*AllocateProducerIdsResponse, error)
+	ReportDamage(context.Context, *ReportDamageRequest) (*ReportDamageResponse, error)
 	ReportDeletions(context.Context, *ReportDeletionsRequest) (*ReportDeletionsResponse, error)
 	mustEmbedUnimplementedBrokerApiServer()
 }
@@ -131,6 +144,9 @@ func (UnimplementedBrokerApiServer) AlterPartition(context.Context, *AlterPartit
 }
 func (UnimplementedBrokerApiServer) AllocateProducerIds(context.Context, *AllocateProducerIdsRequest) (*AllocateProducerIdsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AllocateProducerIds not implemented")
+}
+func (UnimplementedBrokerApiServer) ReportDamage(context.Context, *ReportDamageRequest) (*ReportDamageResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportDamage not implemented")
 }
 func (UnimplementedBrokerApiServer) ReportDeletions(context.Context, *ReportDeletionsRequest) (*ReportDeletionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportDeletions not implemented")
@@ -228,6 +244,24 @@ func _BrokerApi_AllocateProducerIds_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _BrokerApi_ReportDamage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportDamageRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BrokerApiServer).ReportDamage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: BrokerApi_ReportDamage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BrokerApiServer).ReportDamage(ctx, req.(*ReportDamageRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _BrokerApi_ReportDeletions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReportDeletionsRequest)
 	if err := dec(in); err != nil {
@@ -270,6 +304,10 @@ var BrokerApi_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _BrokerApi_AllocateProducerIds_Handler,
 		},
 		{
+			MethodName: "ReportDamage",
+			Handler:    _BrokerApi_ReportDamage_Handler,
+		},
+		{
 			MethodName: "ReportDeletions",
 			Handler:    _BrokerApi_ReportDeletions_Handler,
 		},
@@ -285,6 +323,7 @@ const (
 	OperatorApi_AlterConfigs_FullMethodName                = "/quorate.controller.v1.OperatorApi/AlterConfigs"
 	OperatorApi_ElectLeaders_FullMethodName                = "/quorate.controller.v1.OperatorApi/ElectLeaders"
 	OperatorApi_AlterPartitionReassignments_FullMethodName = "/quorate.controller.v1.OperatorApi/AlterPartitionReassignments"
+	OperatorApi_SkipLostOffsets_FullMethodName             = "/quorate.controller.v1.OperatorApi/SkipLostOffsets"
 	OperatorApi_UnregisterBroker_FullMethodName            = "/quorate.controller.v1.OperatorApi/UnregisterBroker"
 	OperatorApi_UpdateFeatures_FullMethodName              = "/quorate.controller.v1.OperatorApi/UpdateFeatures"
 	OperatorApi_ConfirmLineage_FullMethodName              = "/quorate.controller.v1.OperatorApi/ConfirmLineage"
@@ -309,6 +348,7 @@ type OperatorApiClient interface {
 	AlterConfigs(ctx context.Context, in *AlterConfigsRequest, opts ...grpc.CallOption) (*AlterConfigsResponse, error)
 	ElectLeaders(ctx context.Context, in *ElectLeadersRequest, opts ...grpc.CallOption) (*ElectLeadersResponse, error)
 	AlterPartitionReassignments(ctx context.Context, in *AlterPartitionReassignmentsRequest, opts ...grpc.CallOption) (*AlterPartitionReassignmentsResponse, error)
+	SkipLostOffsets(ctx context.Context, in *SkipLostOffsetsRequest, opts ...grpc.CallOption) (*SkipLostOffsetsResponse, error)
 	UnregisterBroker(ctx context.Context, in *UnregisterBrokerRequest, opts ...grpc.CallOption) (*UnregisterBrokerResponse, error)
 	UpdateFeatures(ctx context.Context, in *UpdateFeaturesRequest, opts ...grpc.CallOption) (*UpdateFeaturesResponse, error)
 	ConfirmLineage(ctx context.Context, in *ConfirmLineageRequest, opts ...grpc.CallOption) (*ConfirmLineageResponse, error)
@@ -383,6 +423,16 @@ func (c *operatorApiClient) AlterPartitionReassignments(ctx context.Context, in 
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AlterPartitionReassignmentsResponse)
 	err := c.cc.Invoke(ctx, OperatorApi_AlterPartitionReassignments_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorApiClient) SkipLostOffsets(ctx context.Context, in *SkipLostOffsetsRequest, opts ...grpc.CallOption) (*SkipLostOffsetsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SkipLostOffsetsResponse)
+	err := c.cc.Invoke(ctx, OperatorApi_SkipLostOffsets_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -501,6 +551,7 @@ type OperatorApiServer interface {
 	AlterConfigs(context.Context, *AlterConfigsRequest) (*AlterConfigsResponse, error)
 	ElectLeaders(context.Context, *ElectLeadersRequest) (*ElectLeadersResponse, error)
 	AlterPartitionReassignments(context.Context, *AlterPartitionReassignmentsRequest) (*AlterPartitionReassignmentsResponse, error)
+	SkipLostOffsets(context.Context, *SkipLostOffsetsRequest) (*SkipLostOffsetsResponse, error)
 	UnregisterBroker(context.Context, *UnregisterBrokerRequest) (*UnregisterBrokerResponse, error)
 	UpdateFeatures(context.Context, *UpdateFeaturesRequest) (*UpdateFeaturesResponse, error)
 	ConfirmLineage(context.Context, *ConfirmLineageRequest) (*ConfirmLineageResponse, error)
@@ -538,6 +589,9 @@ func (UnimplementedOperatorApiServer) ElectLeaders(context.Context, *ElectLeader
 }
 func (UnimplementedOperatorApiServer) AlterPartitionReassignments(context.Context, *AlterPartitionReassignmentsRequest) (*AlterPartitionReassignmentsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AlterPartitionReassignments not implemented")
+}
+func (UnimplementedOperatorApiServer) SkipLostOffsets(context.Context, *SkipLostOffsetsRequest) (*SkipLostOffsetsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SkipLostOffsets not implemented")
 }
 func (UnimplementedOperatorApiServer) UnregisterBroker(context.Context, *UnregisterBrokerRequest) (*UnregisterBrokerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method UnregisterBroker not implemented")
@@ -694,6 +748,24 @@ func _OperatorApi_AlterPartitionReassignments_Handler(srv interface{}, ctx conte
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OperatorApiServer).AlterPartitionReassignments(ctx, req.(*AlterPartitionReassignmentsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _OperatorApi_SkipLostOffsets_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SkipLostOffsetsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorApiServer).SkipLostOffsets(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OperatorApi_SkipLostOffsets_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorApiServer).SkipLostOffsets(ctx, req.(*SkipLostOffsetsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -908,6 +980,10 @@ var OperatorApi_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "AlterPartitionReassignments",
 			Handler:    _OperatorApi_AlterPartitionReassignments_Handler,
+		},
+		{
+			MethodName: "SkipLostOffsets",
+			Handler:    _OperatorApi_SkipLostOffsets_Handler,
 		},
 		{
 			MethodName: "UnregisterBroker",

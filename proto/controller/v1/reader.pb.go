@@ -154,18 +154,21 @@ const (
 	PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_DELETION_FAILED PartitionEventKind = 5
 	// A broker registration changed, and with it the state of the broker's replica. The partition itself did not change.
 	PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_STATE PartitionEventKind = 6
+	// The known damage of a replica changed.
+	PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_DAMAGE PartitionEventKind = 30
 )
 
 // Enum value maps for PartitionEventKind.
 var (
 	PartitionEventKind_name = map[int32]string{
-		0: "PARTITION_EVENT_KIND_UNSPECIFIED",
-		1: "PARTITION_EVENT_KIND_CREATED",
-		2: "PARTITION_EVENT_KIND_CHANGED",
-		3: "PARTITION_EVENT_KIND_REMOVED",
-		4: "PARTITION_EVENT_KIND_REPLICA_DELETED",
-		5: "PARTITION_EVENT_KIND_REPLICA_DELETION_FAILED",
-		6: "PARTITION_EVENT_KIND_REPLICA_STATE",
+		0:  "PARTITION_EVENT_KIND_UNSPECIFIED",
+		1:  "PARTITION_EVENT_KIND_CREATED",
+		2:  "PARTITION_EVENT_KIND_CHANGED",
+		3:  "PARTITION_EVENT_KIND_REMOVED",
+		4:  "PARTITION_EVENT_KIND_REPLICA_DELETED",
+		5:  "PARTITION_EVENT_KIND_REPLICA_DELETION_FAILED",
+		6:  "PARTITION_EVENT_KIND_REPLICA_STATE",
+		30: "PARTITION_EVENT_KIND_REPLICA_DAMAGE",
 	}
 	PartitionEventKind_value = map[string]int32{
 		"PARTITION_EVENT_KIND_UNSPECIFIED":             0,
@@ -175,6 +178,7 @@ var (
 		"PARTITION_EVENT_KIND_REPLICA_DELETED":         4,
 		"PARTITION_EVENT_KIND_REPLICA_DELETION_FAILED": 5,
 		"PARTITION_EVENT_KIND_REPLICA_STATE":           6,
+		"PARTITION_EVENT_KIND_REPLICA_DAMAGE":          30,
 	}
 )
 
@@ -583,8 +587,10 @@ type PartitionDescription struct {
 	// With states: the state of the partition and the state of each replica, in the order of the replicas.
 	PartitionState PartitionState   `protobuf:"varint,3,opt,name=partition_state,json=partitionState,proto3,enum=quorate.controller.v1.PartitionState" json:"partition_state,omitempty"`
 	ReplicaStates  []*ReplicaStatus `protobuf:"bytes,4,rep,name=replica_states,json=replicaStates,proto3" json:"replica_states,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The damaged replicas, ordered by broker.
+	Damage        []*v1.ReplicaDamage `protobuf:"bytes,30,rep,name=damage,proto3" json:"damage,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PartitionDescription) Reset() {
@@ -641,6 +647,13 @@ func (x *PartitionDescription) GetPartitionState() PartitionState {
 func (x *PartitionDescription) GetReplicaStates() []*ReplicaStatus {
 	if x != nil {
 		return x.ReplicaStates
+	}
+	return nil
+}
+
+func (x *PartitionDescription) GetDamage() []*v1.ReplicaDamage {
+	if x != nil {
+		return x.Damage
 	}
 	return nil
 }
@@ -1233,8 +1246,10 @@ type StopHarm struct {
 	// No remaining ISR member could become the leader.
 	Leaderless bool `protobuf:"varint,3,opt,name=leaderless,proto3" json:"leaderless,omitempty"`
 	// Number of in-sync replicas that would remain on running brokers, and the required number.
-	InSync        int32 `protobuf:"varint,4,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
-	Wanted        int32 `protobuf:"varint,5,opt,name=wanted,proto3" json:"wanted,omitempty"`
+	InSync int32 `protobuf:"varint,4,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
+	Wanted int32 `protobuf:"varint,5,opt,name=wanted,proto3" json:"wanted,omitempty"`
+	// Offsets that are damaged on all replicas that would remain, and of which the broker may have the last good copy.
+	LastCopy      []*v1.OffsetRange `protobuf:"bytes,30,rep,name=last_copy,json=lastCopy,proto3" json:"last_copy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1302,6 +1317,13 @@ func (x *StopHarm) GetWanted() int32 {
 		return x.Wanted
 	}
 	return 0
+}
+
+func (x *StopHarm) GetLastCopy() []*v1.OffsetRange {
+	if x != nil {
+		return x.LastCopy
+	}
+	return nil
 }
 
 type ReadLogRequest struct {
@@ -3881,7 +3903,7 @@ var File_controller_v1_reader_proto protoreflect.FileDescriptor
 
 const file_controller_v1_reader_proto_rawDesc = "" +
 	"\n" +
-	"\x1acontroller/v1/reader.proto\x12\x15quorate.controller.v1\x1a\x1econtroller/v1/error_code.proto\x1a\x1ccontroller/v1/security.proto\x1a\x1acontroller/v1/stream.proto\x1a\x17metadata/v1/entry.proto\x1a\x18metadata/v1/record.proto\x1a\x1ametadata/v1/security.proto\"V\n" +
+	"\x1acontroller/v1/reader.proto\x12\x15quorate.controller.v1\x1a\x1econtroller/v1/error_code.proto\x1a\x1ccontroller/v1/security.proto\x1a\x1acontroller/v1/stream.proto\x1a\x18metadata/v1/damage.proto\x1a\x17metadata/v1/entry.proto\x1a\x18metadata/v1/record.proto\x1a\x1ametadata/v1/security.proto\"V\n" +
 	"\vReadOptions\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\bR\x05local\x12\"\n" +
 	"\n" +
@@ -3905,12 +3927,13 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"partitions\"7\n" +
 	"\vConfigValue\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\x81\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xbd\x02\n" +
 	"\x14PartitionDescription\x124\n" +
 	"\x05state\x18\x01 \x01(\v2\x1e.quorate.metadata.v1.PartitionR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12N\n" +
 	"\x0fpartition_state\x18\x03 \x01(\x0e2%.quorate.controller.v1.PartitionStateR\x0epartitionState\x12K\n" +
-	"\x0ereplica_states\x18\x04 \x03(\v2$.quorate.controller.v1.ReplicaStatusR\rreplicaStates\"\x7f\n" +
+	"\x0ereplica_states\x18\x04 \x03(\v2$.quorate.controller.v1.ReplicaStatusR\rreplicaStates\x12:\n" +
+	"\x06damage\x18\x1e \x03(\v2\".quorate.metadata.v1.ReplicaDamageR\x06damage\"\x7f\n" +
 	"\rReplicaStatus\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x129\n" +
 	"\x05state\x18\x02 \x01(\x0e2#.quorate.controller.v1.ReplicaStateR\x05state\x12\x16\n" +
@@ -3950,7 +3973,7 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"registered\x18\x02 \x01(\bR\n" +
 	"registered\x12+\n" +
 	"\x11harmed_partitions\x18\x03 \x01(\x05R\x10harmedPartitions\x125\n" +
-	"\x05harms\x18\x04 \x03(\v2\x1f.quorate.controller.v1.StopHarmR\x05harms\"\x8f\x01\n" +
+	"\x05harms\x18\x04 \x03(\v2\x1f.quorate.controller.v1.StopHarmR\x05harms\"\xce\x01\n" +
 	"\bStopHarm\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1e\n" +
@@ -3958,7 +3981,8 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"leaderless\x18\x03 \x01(\bR\n" +
 	"leaderless\x12\x17\n" +
 	"\ain_sync\x18\x04 \x01(\x05R\x06inSync\x12\x16\n" +
-	"\x06wanted\x18\x05 \x01(\x05R\x06wanted\"\xc0\x01\n" +
+	"\x06wanted\x18\x05 \x01(\x05R\x06wanted\x12=\n" +
+	"\tlast_copy\x18\x1e \x03(\v2 .quorate.metadata.v1.OffsetRangeR\blastCopy\"\xc0\x01\n" +
 	"\x0eReadLogRequest\x12<\n" +
 	"\aoptions\x18\x01 \x01(\v2\".quorate.controller.v1.ReadOptionsR\aoptions\x12\x1f\n" +
 	"\vfrom_offset\x18\x02 \x01(\x03R\n" +
@@ -4157,7 +4181,7 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"\x15REPLICA_STATE_OFFLINE\x10\x03\x12\"\n" +
 	"\x1eREPLICA_STATE_DELETION_STARTED\x10\x04\x12%\n" +
 	"!REPLICA_STATE_DELETION_INELIGIBLE\x10\x05\x12%\n" +
-	"!REPLICA_STATE_DELETION_SUCCESSFUL\x10\x06*\xa4\x02\n" +
+	"!REPLICA_STATE_DELETION_SUCCESSFUL\x10\x06*\xcd\x02\n" +
 	"\x12PartitionEventKind\x12$\n" +
 	" PARTITION_EVENT_KIND_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cPARTITION_EVENT_KIND_CREATED\x10\x01\x12 \n" +
@@ -4165,7 +4189,8 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"\x1cPARTITION_EVENT_KIND_REMOVED\x10\x03\x12(\n" +
 	"$PARTITION_EVENT_KIND_REPLICA_DELETED\x10\x04\x120\n" +
 	",PARTITION_EVENT_KIND_REPLICA_DELETION_FAILED\x10\x05\x12&\n" +
-	"\"PARTITION_EVENT_KIND_REPLICA_STATE\x10\x06*\xc9\x01\n" +
+	"\"PARTITION_EVENT_KIND_REPLICA_STATE\x10\x06\x12'\n" +
+	"#PARTITION_EVENT_KIND_REPLICA_DAMAGE\x10\x1e*\xc9\x01\n" +
 	"\fConfigSource\x12\x1d\n" +
 	"\x19CONFIG_SOURCE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13CONFIG_SOURCE_TOPIC\x10\x01\x12\x18\n" +
@@ -4267,20 +4292,22 @@ var file_controller_v1_reader_proto_goTypes = []any{
 	(*CheckAccessRequest)(nil),        // 57: quorate.controller.v1.CheckAccessRequest
 	(*CheckAccessResponse)(nil),       // 58: quorate.controller.v1.CheckAccessResponse
 	(*v1.Partition)(nil),              // 59: quorate.metadata.v1.Partition
-	(*EntryFrame)(nil),                // 60: quorate.controller.v1.EntryFrame
-	(v1.ChangeReason)(0),              // 61: quorate.metadata.v1.ChangeReason
-	(*v1.Cause)(nil),                  // 62: quorate.metadata.v1.Cause
-	(*v1.BrokerIds)(nil),              // 63: quorate.metadata.v1.BrokerIds
-	(*v1.RegisterBroker)(nil),         // 64: quorate.metadata.v1.RegisterBroker
-	(v1.ResourceType)(0),              // 65: quorate.metadata.v1.ResourceType
-	(*Error)(nil),                     // 66: quorate.controller.v1.Error
-	(*ActiveController)(nil),          // 67: quorate.controller.v1.ActiveController
-	(*v1.RemovedController)(nil),      // 68: quorate.metadata.v1.RemovedController
-	(*AclFilter)(nil),                 // 69: quorate.controller.v1.AclFilter
-	(*v1.Acl)(nil),                    // 70: quorate.metadata.v1.Acl
-	(v1.ScramMechanism)(0),            // 71: quorate.metadata.v1.ScramMechanism
-	(v1.AclOperation)(0),              // 72: quorate.metadata.v1.AclOperation
-	(v1.AclResourceType)(0),           // 73: quorate.metadata.v1.AclResourceType
+	(*v1.ReplicaDamage)(nil),          // 60: quorate.metadata.v1.ReplicaDamage
+	(*v1.OffsetRange)(nil),            // 61: quorate.metadata.v1.OffsetRange
+	(*EntryFrame)(nil),                // 62: quorate.controller.v1.EntryFrame
+	(v1.ChangeReason)(0),              // 63: quorate.metadata.v1.ChangeReason
+	(*v1.Cause)(nil),                  // 64: quorate.metadata.v1.Cause
+	(*v1.BrokerIds)(nil),              // 65: quorate.metadata.v1.BrokerIds
+	(*v1.RegisterBroker)(nil),         // 66: quorate.metadata.v1.RegisterBroker
+	(v1.ResourceType)(0),              // 67: quorate.metadata.v1.ResourceType
+	(*Error)(nil),                     // 68: quorate.controller.v1.Error
+	(*ActiveController)(nil),          // 69: quorate.controller.v1.ActiveController
+	(*v1.RemovedController)(nil),      // 70: quorate.metadata.v1.RemovedController
+	(*AclFilter)(nil),                 // 71: quorate.controller.v1.AclFilter
+	(*v1.Acl)(nil),                    // 72: quorate.metadata.v1.Acl
+	(v1.ScramMechanism)(0),            // 73: quorate.metadata.v1.ScramMechanism
+	(v1.AclOperation)(0),              // 74: quorate.metadata.v1.AclOperation
+	(v1.AclResourceType)(0),           // 75: quorate.metadata.v1.AclResourceType
 }
 var file_controller_v1_reader_proto_depIdxs = []int32{
 	4,  // 0: quorate.controller.v1.DescribeTopicsRequest.options:type_name -> quorate.controller.v1.ReadOptions
@@ -4290,96 +4317,98 @@ var file_controller_v1_reader_proto_depIdxs = []int32{
 	59, // 4: quorate.controller.v1.PartitionDescription.state:type_name -> quorate.metadata.v1.Partition
 	0,  // 5: quorate.controller.v1.PartitionDescription.partition_state:type_name -> quorate.controller.v1.PartitionState
 	10, // 6: quorate.controller.v1.PartitionDescription.replica_states:type_name -> quorate.controller.v1.ReplicaStatus
-	1,  // 7: quorate.controller.v1.ReplicaStatus.state:type_name -> quorate.controller.v1.ReplicaState
-	4,  // 8: quorate.controller.v1.DescribeFeaturesRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	13, // 9: quorate.controller.v1.DescribeFeaturesResponse.features:type_name -> quorate.controller.v1.FeatureDescription
-	14, // 10: quorate.controller.v1.FeatureDescription.nodes:type_name -> quorate.controller.v1.FeatureSupport
-	4,  // 11: quorate.controller.v1.ListDeletionsRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	17, // 12: quorate.controller.v1.ListDeletionsResponse.topics:type_name -> quorate.controller.v1.DeletingTopic
-	10, // 13: quorate.controller.v1.DeletingTopic.replicas:type_name -> quorate.controller.v1.ReplicaStatus
-	4,  // 14: quorate.controller.v1.CheckStopRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	20, // 15: quorate.controller.v1.CheckStopResponse.harms:type_name -> quorate.controller.v1.StopHarm
-	4,  // 16: quorate.controller.v1.ReadLogRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	60, // 17: quorate.controller.v1.ReadLogResponse.entry:type_name -> quorate.controller.v1.EntryFrame
-	23, // 18: quorate.controller.v1.ReadLogResponse.gap:type_name -> quorate.controller.v1.HistoryGap
-	4,  // 19: quorate.controller.v1.ReadHistoryRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	26, // 20: quorate.controller.v1.ReadHistoryResponse.head:type_name -> quorate.controller.v1.HistoryHead
-	28, // 21: quorate.controller.v1.ReadHistoryResponse.event:type_name -> quorate.controller.v1.PartitionEvent
-	23, // 22: quorate.controller.v1.ReadHistoryResponse.gap:type_name -> quorate.controller.v1.HistoryGap
-	27, // 23: quorate.controller.v1.HistoryHead.former:type_name -> quorate.controller.v1.FormerTopic
-	2,  // 24: quorate.controller.v1.PartitionEvent.kind:type_name -> quorate.controller.v1.PartitionEventKind
-	30, // 25: quorate.controller.v1.PartitionEvent.changes:type_name -> quorate.controller.v1.FieldChange
-	61, // 26: quorate.controller.v1.PartitionEvent.reason:type_name -> quorate.metadata.v1.ChangeReason
-	62, // 27: quorate.controller.v1.PartitionEvent.cause:type_name -> quorate.metadata.v1.Cause
-	29, // 28: quorate.controller.v1.PartitionEvent.replica_states:type_name -> quorate.controller.v1.ReplicaTransition
-	31, // 29: quorate.controller.v1.FieldChange.old:type_name -> quorate.controller.v1.HistoryValue
-	31, // 30: quorate.controller.v1.FieldChange.new:type_name -> quorate.controller.v1.HistoryValue
-	63, // 31: quorate.controller.v1.HistoryValue.ids:type_name -> quorate.metadata.v1.BrokerIds
-	4,  // 32: quorate.controller.v1.ListBrokersRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	34, // 33: quorate.controller.v1.ListBrokersResponse.brokers:type_name -> quorate.controller.v1.BrokerDescription
-	64, // 34: quorate.controller.v1.BrokerDescription.registration:type_name -> quorate.metadata.v1.RegisterBroker
-	4,  // 35: quorate.controller.v1.ListReassignmentsRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	37, // 36: quorate.controller.v1.ListReassignmentsResponse.reassignments:type_name -> quorate.controller.v1.Reassignment
-	59, // 37: quorate.controller.v1.Reassignment.state:type_name -> quorate.metadata.v1.Partition
-	4,  // 38: quorate.controller.v1.DescribeConfigsRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	39, // 39: quorate.controller.v1.DescribeConfigsRequest.resources:type_name -> quorate.controller.v1.ConfigResource
-	65, // 40: quorate.controller.v1.ConfigResource.type:type_name -> quorate.metadata.v1.ResourceType
-	41, // 41: quorate.controller.v1.DescribeConfigsResponse.resources:type_name -> quorate.controller.v1.ConfigResourceDescription
-	65, // 42: quorate.controller.v1.ConfigResourceDescription.type:type_name -> quorate.metadata.v1.ResourceType
-	66, // 43: quorate.controller.v1.ConfigResourceDescription.error:type_name -> quorate.controller.v1.Error
-	42, // 44: quorate.controller.v1.ConfigResourceDescription.configs:type_name -> quorate.controller.v1.EffectiveConfig
-	3,  // 45: quorate.controller.v1.EffectiveConfig.source:type_name -> quorate.controller.v1.ConfigSource
-	4,  // 46: quorate.controller.v1.DumpImageRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	67, // 47: quorate.controller.v1.NodeStatusResponse.active_controller:type_name -> quorate.controller.v1.ActiveController
-	49, // 48: quorate.controller.v1.NodeStatusResponse.members:type_name -> quorate.controller.v1.QuorumMember
-	68, // 49: quorate.controller.v1.NodeStatusResponse.removed:type_name -> quorate.metadata.v1.RemovedController
-	48, // 50: quorate.controller.v1.NodeStatusResponse.changes:type_name -> quorate.controller.v1.QuorumChange
-	47, // 51: quorate.controller.v1.NodeStatusResponse.listeners:type_name -> quorate.controller.v1.ListenerStatus
-	4,  // 52: quorate.controller.v1.DescribeAclsRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	69, // 53: quorate.controller.v1.DescribeAclsRequest.filter:type_name -> quorate.controller.v1.AclFilter
-	70, // 54: quorate.controller.v1.DescribeAclsResponse.acls:type_name -> quorate.metadata.v1.Acl
-	4,  // 55: quorate.controller.v1.ListUsersRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	56, // 56: quorate.controller.v1.ListUsersResponse.credentials:type_name -> quorate.controller.v1.CredentialDescription
-	71, // 57: quorate.controller.v1.CredentialDescription.mechanism:type_name -> quorate.metadata.v1.ScramMechanism
-	4,  // 58: quorate.controller.v1.CheckAccessRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	72, // 59: quorate.controller.v1.CheckAccessRequest.operation:type_name -> quorate.metadata.v1.AclOperation
-	73, // 60: quorate.controller.v1.CheckAccessRequest.resource_type:type_name -> quorate.metadata.v1.AclResourceType
-	70, // 61: quorate.controller.v1.CheckAccessResponse.acl:type_name -> quorate.metadata.v1.Acl
-	5,  // 62: quorate.controller.v1.ReaderApi.DescribeTopics:input_type -> quorate.controller.v1.DescribeTopicsRequest
-	32, // 63: quorate.controller.v1.ReaderApi.ListBrokers:input_type -> quorate.controller.v1.ListBrokersRequest
-	35, // 64: quorate.controller.v1.ReaderApi.ListReassignments:input_type -> quorate.controller.v1.ListReassignmentsRequest
-	38, // 65: quorate.controller.v1.ReaderApi.DescribeConfigs:input_type -> quorate.controller.v1.DescribeConfigsRequest
-	11, // 66: quorate.controller.v1.ReaderApi.DescribeFeatures:input_type -> quorate.controller.v1.DescribeFeaturesRequest
-	15, // 67: quorate.controller.v1.ReaderApi.ListDeletions:input_type -> quorate.controller.v1.ListDeletionsRequest
-	18, // 68: quorate.controller.v1.ReaderApi.CheckStop:input_type -> quorate.controller.v1.CheckStopRequest
-	21, // 69: quorate.controller.v1.ReaderApi.ReadLog:input_type -> quorate.controller.v1.ReadLogRequest
-	24, // 70: quorate.controller.v1.ReaderApi.ReadHistory:input_type -> quorate.controller.v1.ReadHistoryRequest
-	43, // 71: quorate.controller.v1.ReaderApi.DumpImage:input_type -> quorate.controller.v1.DumpImageRequest
-	45, // 72: quorate.controller.v1.ReaderApi.NodeStatus:input_type -> quorate.controller.v1.NodeStatusRequest
-	50, // 73: quorate.controller.v1.ReaderApi.WaitMetadata:input_type -> quorate.controller.v1.WaitMetadataRequest
-	52, // 74: quorate.controller.v1.ReaderApi.DescribeAcls:input_type -> quorate.controller.v1.DescribeAclsRequest
-	54, // 75: quorate.controller.v1.ReaderApi.ListUsers:input_type -> quorate.controller.v1.ListUsersRequest
-	57, // 76: quorate.controller.v1.ReaderApi.CheckAccess:input_type -> quorate.controller.v1.CheckAccessRequest
-	6,  // 77: quorate.controller.v1.ReaderApi.DescribeTopics:output_type -> quorate.controller.v1.DescribeTopicsResponse
-	33, // 78: quorate.controller.v1.ReaderApi.ListBrokers:output_type -> quorate.controller.v1.ListBrokersResponse
-	36, // 79: quorate.controller.v1.ReaderApi.ListReassignments:output_type -> quorate.controller.v1.ListReassignmentsResponse
-	40, // 80: quorate.controller.v1.ReaderApi.DescribeConfigs:output_type -> quorate.controller.v1.DescribeConfigsResponse
-	12, // 81: quorate.controller.v1.ReaderApi.DescribeFeatures:output_type -> quorate.controller.v1.DescribeFeaturesResponse
-	16, // 82: quorate.controller.v1.ReaderApi.ListDeletions:output_type -> quorate.controller.v1.ListDeletionsResponse
-	19, // 83: quorate.controller.v1.ReaderApi.CheckStop:output_type -> quorate.controller.v1.CheckStopResponse
-	22, // 84: quorate.controller.v1.ReaderApi.ReadLog:output_type -> quorate.controller.v1.ReadLogResponse
-	25, // 85: quorate.controller.v1.ReaderApi.ReadHistory:output_type -> quorate.controller.v1.ReadHistoryResponse
-	44, // 86: quorate.controller.v1.ReaderApi.DumpImage:output_type -> quorate.controller.v1.DumpImageResponse
-	46, // 87: quorate.controller.v1.ReaderApi.NodeStatus:output_type -> quorate.controller.v1.NodeStatusResponse
-	51, // 88: quorate.controller.v1.ReaderApi.WaitMetadata:output_type -> quorate.controller.v1.WaitMetadataResponse
-	53, // 89: quorate.controller.v1.ReaderApi.DescribeAcls:output_type -> quorate.controller.v1.DescribeAclsResponse
-	55, // 90: quorate.controller.v1.ReaderApi.ListUsers:output_type -> quorate.controller.v1.ListUsersResponse
-	58, // 91: quorate.controller.v1.ReaderApi.CheckAccess:output_type -> quorate.controller.v1.CheckAccessResponse
-	77, // [77:92] is the sub-list for method output_type
-	62, // [62:77] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	60, // 7: quorate.controller.v1.PartitionDescription.damage:type_name -> quorate.metadata.v1.ReplicaDamage
+	1,  // 8: quorate.controller.v1.ReplicaStatus.state:type_name -> quorate.controller.v1.ReplicaState
+	4,  // 9: quorate.controller.v1.DescribeFeaturesRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	13, // 10: quorate.controller.v1.DescribeFeaturesResponse.features:type_name -> quorate.controller.v1.FeatureDescription
+	14, // 11: quorate.controller.v1.FeatureDescription.nodes:type_name -> quorate.controller.v1.FeatureSupport
+	4,  // 12: quorate.controller.v1.ListDeletionsRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	17, // 13: quorate.controller.v1.ListDeletionsResponse.topics:type_name -> quorate.controller.v1.DeletingTopic
+	10, // 14: quorate.controller.v1.DeletingTopic.replicas:type_name -> quorate.controller.v1.ReplicaStatus
+	4,  // 15: quorate.controller.v1.CheckStopRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	20, // 16: quorate.controller.v1.CheckStopResponse.harms:type_name -> quorate.controller.v1.StopHarm
+	61, // 17: quorate.controller.v1.StopHarm.last_copy:type_name -> quorate.metadata.v1.OffsetRange
+	4,  // 18: quorate.controller.v1.ReadLogRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	62, // 19: quorate.controller.v1.ReadLogResponse.entry:type_name -> quorate.controller.v1.EntryFrame
+	23, // 20: quorate.controller.v1.ReadLogResponse.gap:type_name -> quorate.controller.v1.HistoryGap
+	4,  // 21: quorate.controller.v1.ReadHistoryRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	26, // 22: quorate.controller.v1.ReadHistoryResponse.head:type_name -> quorate.controller.v1.HistoryHead
+	28, // 23: quorate.controller.v1.ReadHistoryResponse.event:type_name -> quorate.controller.v1.PartitionEvent
+	23, // 24: quorate.controller.v1.ReadHistoryResponse.gap:type_name -> quorate.controller.v1.HistoryGap
+	27, // 25: quorate.controller.v1.HistoryHead.former:type_name -> quorate.controller.v1.FormerTopic
+	2,  // 26: quorate.controller.v1.PartitionEvent.kind:type_name -> quorate.controller.v1.PartitionEventKind
+	30, // 27: quorate.controller.v1.PartitionEvent.changes:type_name -> quorate.controller.v1.FieldChange
+	63, // 28: quorate.controller.v1.PartitionEvent.reason:type_name -> quorate.metadata.v1.ChangeReason
+	64, // 29: quorate.controller.v1.PartitionEvent.cause:type_name -> quorate.metadata.v1.Cause
+	29, // 30: quorate.controller.v1.PartitionEvent.replica_states:type_name -> quorate.controller.v1.ReplicaTransition
+	31, // 31: quorate.controller.v1.FieldChange.old:type_name -> quorate.controller.v1.HistoryValue
+	31, // 32: quorate.controller.v1.FieldChange.new:type_name -> quorate.controller.v1.HistoryValue
+	65, // 33: quorate.controller.v1.HistoryValue.ids:type_name -> quorate.metadata.v1.BrokerIds
+	4,  // 34: quorate.controller.v1.ListBrokersRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	34, // 35: quorate.controller.v1.ListBrokersResponse.brokers:type_name -> quorate.controller.v1.BrokerDescription
+	66, // 36: quorate.controller.v1.BrokerDescription.registration:type_name -> quorate.metadata.v1.RegisterBroker
+	4,  // 37: quorate.controller.v1.ListReassignmentsRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	37, // 38: quorate.controller.v1.ListReassignmentsResponse.reassignments:type_name -> quorate.controller.v1.Reassignment
+	59, // 39: quorate.controller.v1.Reassignment.state:type_name -> quorate.metadata.v1.Partition
+	4,  // 40: quorate.controller.v1.DescribeConfigsRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	39, // 41: quorate.controller.v1.DescribeConfigsRequest.resources:type_name -> quorate.controller.v1.ConfigResource
+	67, // 42: quorate.controller.v1.ConfigResource.type:type_name -> quorate.metadata.v1.ResourceType
+	41, // 43: quorate.controller.v1.DescribeConfigsResponse.resources:type_name -> quorate.controller.v1.ConfigResourceDescription
+	67, // 44: quorate.controller.v1.ConfigResourceDescription.type:type_name -> quorate.metadata.v1.ResourceType
+	68, // 45: quorate.controller.v1.ConfigResourceDescription.error:type_name -> quorate.controller.v1.Error
+	42, // 46: quorate.controller.v1.ConfigResourceDescription.configs:type_name -> quorate.controller.v1.EffectiveConfig
+	3,  // 47: quorate.controller.v1.EffectiveConfig.source:type_name -> quorate.controller.v1.ConfigSource
+	4,  // 48: quorate.controller.v1.DumpImageRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	69, // 49: quorate.controller.v1.NodeStatusResponse.active_controller:type_name -> quorate.controller.v1.ActiveController
+	49, // 50: quorate.controller.v1.NodeStatusResponse.members:type_name -> quorate.controller.v1.QuorumMember
+	70, // 51: quorate.controller.v1.NodeStatusResponse.removed:type_name -> quorate.metadata.v1.RemovedController
+	48, // 52: quorate.controller.v1.NodeStatusResponse.changes:type_name -> quorate.controller.v1.QuorumChange
+	47, // 53: quorate.controller.v1.NodeStatusResponse.listeners:type_name -> quorate.controller.v1.ListenerStatus
+	4,  // 54: quorate.controller.v1.DescribeAclsRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	71, // 55: quorate.controller.v1.DescribeAclsRequest.filter:type_name -> quorate.controller.v1.AclFilter
+	72, // 56: quorate.controller.v1.DescribeAclsResponse.acls:type_name -> quorate.metadata.v1.Acl
+	4,  // 57: quorate.controller.v1.ListUsersRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	56, // 58: quorate.controller.v1.ListUsersResponse.credentials:type_name -> quorate.controller.v1.CredentialDescription
+	73, // 59: quorate.controller.v1.CredentialDescription.mechanism:type_name -> quorate.metadata.v1.ScramMechanism
+	4,  // 60: quorate.controller.v1.CheckAccessRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	74, // 61: quorate.controller.v1.CheckAccessRequest.operation:type_name -> quorate.metadata.v1.AclOperation
+	75, // 62: quorate.controller.v1.CheckAccessRequest.resource_type:type_name -> quorate.metadata.v1.AclResourceType
+	72, // 63: quorate.controller.v1.CheckAccessResponse.acl:type_name -> quorate.metadata.v1.Acl
+	5,  // 64: quorate.controller.v1.ReaderApi.DescribeTopics:input_type -> quorate.controller.v1.DescribeTopicsRequest
+	32, // 65: quorate.controller.v1.ReaderApi.ListBrokers:input_type -> quorate.controller.v1.ListBrokersRequest
+	35, // 66: quorate.controller.v1.ReaderApi.ListReassignments:input_type -> quorate.controller.v1.ListReassignmentsRequest
+	38, // 67: quorate.controller.v1.ReaderApi.DescribeConfigs:input_type -> quorate.controller.v1.DescribeConfigsRequest
+	11, // 68: quorate.controller.v1.ReaderApi.DescribeFeatures:input_type -> quorate.controller.v1.DescribeFeaturesRequest
+	15, // 69: quorate.controller.v1.ReaderApi.ListDeletions:input_type -> quorate.controller.v1.ListDeletionsRequest
+	18, // 70: quorate.controller.v1.ReaderApi.CheckStop:input_type -> quorate.controller.v1.CheckStopRequest
+	21, // 71: quorate.controller.v1.ReaderApi.ReadLog:input_type -> quorate.controller.v1.ReadLogRequest
+	24, // 72: quorate.controller.v1.ReaderApi.ReadHistory:input_type -> quorate.controller.v1.ReadHistoryRequest
+	43, // 73: quorate.controller.v1.ReaderApi.DumpImage:input_type -> quorate.controller.v1.DumpImageRequest
+	45, // 74: quorate.controller.v1.ReaderApi.NodeStatus:input_type -> quorate.controller.v1.NodeStatusRequest
+	50, // 75: quorate.controller.v1.ReaderApi.WaitMetadata:input_type -> quorate.controller.v1.WaitMetadataRequest
+	52, // 76: quorate.controller.v1.ReaderApi.DescribeAcls:input_type -> quorate.controller.v1.DescribeAclsRequest
+	54, // 77: quorate.controller.v1.ReaderApi.ListUsers:input_type -> quorate.controller.v1.ListUsersRequest
+	57, // 78: quorate.controller.v1.ReaderApi.CheckAccess:input_type -> quorate.controller.v1.CheckAccessRequest
+	6,  // 79: quorate.controller.v1.ReaderApi.DescribeTopics:output_type -> quorate.controller.v1.DescribeTopicsResponse
+	33, // 80: quorate.controller.v1.ReaderApi.ListBrokers:output_type -> quorate.controller.v1.ListBrokersResponse
+	36, // 81: quorate.controller.v1.ReaderApi.ListReassignments:output_type -> quorate.controller.v1.ListReassignmentsResponse
+	40, // 82: quorate.controller.v1.ReaderApi.DescribeConfigs:output_type -> quorate.controller.v1.DescribeConfigsResponse
+	12, // 83: quorate.controller.v1.ReaderApi.DescribeFeatures:output_type -> quorate.controller.v1.DescribeFeaturesResponse
+	16, // 84: quorate.controller.v1.ReaderApi.ListDeletions:output_type -> quorate.controller.v1.ListDeletionsResponse
+	19, // 85: quorate.controller.v1.ReaderApi.CheckStop:output_type -> quorate.controller.v1.CheckStopResponse
+	22, // 86: quorate.controller.v1.ReaderApi.ReadLog:output_type -> quorate.controller.v1.ReadLogResponse
+	25, // 87: quorate.controller.v1.ReaderApi.ReadHistory:output_type -> quorate.controller.v1.ReadHistoryResponse
+	44, // 88: quorate.controller.v1.ReaderApi.DumpImage:output_type -> quorate.controller.v1.DumpImageResponse
+	46, // 89: quorate.controller.v1.ReaderApi.NodeStatus:output_type -> quorate.controller.v1.NodeStatusResponse
+	51, // 90: quorate.controller.v1.ReaderApi.WaitMetadata:output_type -> quorate.controller.v1.WaitMetadataResponse
+	53, // 91: quorate.controller.v1.ReaderApi.DescribeAcls:output_type -> quorate.controller.v1.DescribeAclsResponse
+	55, // 92: quorate.controller.v1.ReaderApi.ListUsers:output_type -> quorate.controller.v1.ListUsersResponse
+	58, // 93: quorate.controller.v1.ReaderApi.CheckAccess:output_type -> quorate.controller.v1.CheckAccessResponse
+	79, // [79:94] is the sub-list for method output_type
+	64, // [64:79] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_controller_v1_reader_proto_init() }

@@ -115,6 +115,8 @@ const (
 	ChangeReason_CHANGE_REASON_CREATED                ChangeReason = 16
 	ChangeReason_CHANGE_REASON_RECOVERED              ChangeReason = 17
 	ChangeReason_CHANGE_REASON_CONFIG                 ChangeReason = 18
+	// The log of a replica was found to be damaged, or was repaired.
+	ChangeReason_CHANGE_REASON_DAMAGE ChangeReason = 23
 	// The level of a feature changed.
 	ChangeReason_CHANGE_REASON_FEATURE ChangeReason = 19
 )
@@ -141,6 +143,7 @@ var (
 		16: "CHANGE_REASON_CREATED",
 		17: "CHANGE_REASON_RECOVERED",
 		18: "CHANGE_REASON_CONFIG",
+		23: "CHANGE_REASON_DAMAGE",
 		19: "CHANGE_REASON_FEATURE",
 	}
 	ChangeReason_value = map[string]int32{
@@ -163,6 +166,7 @@ var (
 		"CHANGE_REASON_CREATED":                16,
 		"CHANGE_REASON_RECOVERED":              17,
 		"CHANGE_REASON_CONFIG":                 18,
+		"CHANGE_REASON_DAMAGE":                 23,
 		"CHANGE_REASON_FEATURE":                19,
 	}
 )
@@ -320,6 +324,7 @@ type Record struct {
 	//	*Record_RemovedController
 	//	*Record_Lineage
 	//	*Record_LineageConfirmed
+	//	*Record_ReplicaDamage
 	//	*Record_Acl
 	//	*Record_RemoveAcl
 	//	*Record_ScramCredential
@@ -521,6 +526,15 @@ func (x *Record) GetLineageConfirmed() *LineageConfirmed {
 	return nil
 }
 
+func (x *Record) GetReplicaDamage() *ReplicaDamage {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_ReplicaDamage); ok {
+			return x.ReplicaDamage
+		}
+	}
+	return nil
+}
+
 func (x *Record) GetAcl() *Acl {
 	if x != nil {
 		if x, ok := x.Kind.(*Record_Acl); ok {
@@ -647,6 +661,10 @@ type Record_LineageConfirmed struct {
 	LineageConfirmed *LineageConfirmed `protobuf:"bytes,21,opt,name=lineage_confirmed,json=lineageConfirmed,proto3,oneof"`
 }
 
+type Record_ReplicaDamage struct {
+	ReplicaDamage *ReplicaDamage `protobuf:"bytes,30,opt,name=replica_damage,json=replicaDamage,proto3,oneof"`
+}
+
 type Record_Acl struct {
 	Acl *Acl `protobuf:"bytes,22,opt,name=acl,proto3,oneof"`
 }
@@ -704,6 +722,8 @@ func (*Record_RemovedController) isRecord_Kind() {}
 func (*Record_Lineage) isRecord_Kind() {}
 
 func (*Record_LineageConfirmed) isRecord_Kind() {}
+
+func (*Record_ReplicaDamage) isRecord_Kind() {}
 
 func (*Record_Acl) isRecord_Kind() {}
 
@@ -2371,7 +2391,7 @@ var File_metadata_v1_record_proto protoreflect.FileDescriptor
 
 const file_metadata_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"\x18metadata/v1/record.proto\x12\x13quorate.metadata.v1\x1a\x1ametadata/v1/security.proto\"\x88\x0e\n" +
+	"\x18metadata/v1/record.proto\x12\x13quorate.metadata.v1\x1a\x18metadata/v1/damage.proto\x1a\x1ametadata/v1/security.proto\"\xd5\x0e\n" +
 	"\x06Record\x12N\n" +
 	"\x0fregister_broker\x18\x01 \x01(\v2#.quorate.metadata.v1.RegisterBrokerH\x00R\x0eregisterBroker\x12m\n" +
 	"\x1abroker_registration_change\x18\x02 \x01(\v2-.quorate.metadata.v1.BrokerRegistrationChangeH\x00R\x18brokerRegistrationChange\x12T\n" +
@@ -2390,7 +2410,8 @@ const file_metadata_v1_record_proto_rawDesc = "" +
 	"\fproducer_ids\x18\x0e \x01(\v2 .quorate.metadata.v1.ProducerIdsH\x00R\vproducerIds\x12W\n" +
 	"\x12removed_controller\x18\x0f \x01(\v2&.quorate.metadata.v1.RemovedControllerH\x00R\x11removedController\x128\n" +
 	"\alineage\x18\x14 \x01(\v2\x1c.quorate.metadata.v1.LineageH\x00R\alineage\x12T\n" +
-	"\x11lineage_confirmed\x18\x15 \x01(\v2%.quorate.metadata.v1.LineageConfirmedH\x00R\x10lineageConfirmed\x12,\n" +
+	"\x11lineage_confirmed\x18\x15 \x01(\v2%.quorate.metadata.v1.LineageConfirmedH\x00R\x10lineageConfirmed\x12K\n" +
+	"\x0ereplica_damage\x18\x1e \x01(\v2\".quorate.metadata.v1.ReplicaDamageH\x00R\rreplicaDamage\x12,\n" +
 	"\x03acl\x18\x16 \x01(\v2\x18.quorate.metadata.v1.AclH\x00R\x03acl\x12?\n" +
 	"\n" +
 	"remove_acl\x18\x17 \x01(\v2\x1e.quorate.metadata.v1.RemoveAclH\x00R\tremoveAcl\x12Q\n" +
@@ -2544,7 +2565,7 @@ const file_metadata_v1_record_proto_rawDesc = "" +
 	"\x13STOP_KIND_NEVER_RAN\x10\x01\x12\x13\n" +
 	"\x0fSTOP_KIND_CLEAN\x10\x02\x12\x1b\n" +
 	"\x17STOP_KIND_PROCESS_CRASH\x10\x03\x12\x1b\n" +
-	"\x17STOP_KIND_MACHINE_CRASH\x10\x04*\x88\x05\n" +
+	"\x17STOP_KIND_MACHINE_CRASH\x10\x04*\xa2\x05\n" +
 	"\fChangeReason\x12\x1d\n" +
 	"\x19CHANGE_REASON_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CHANGE_REASON_LAG\x10\x01\x12\x1b\n" +
@@ -2565,7 +2586,8 @@ const file_metadata_v1_record_proto_rawDesc = "" +
 	"$CHANGE_REASON_REASSIGNMENT_CANCELLED\x10\x0f\x12\x19\n" +
 	"\x15CHANGE_REASON_CREATED\x10\x10\x12\x1b\n" +
 	"\x17CHANGE_REASON_RECOVERED\x10\x11\x12\x18\n" +
-	"\x14CHANGE_REASON_CONFIG\x10\x12\x12\x19\n" +
+	"\x14CHANGE_REASON_CONFIG\x10\x12\x12\x18\n" +
+	"\x14CHANGE_REASON_DAMAGE\x10\x17\x12\x19\n" +
 	"\x15CHANGE_REASON_FEATURE\x10\x13*\x87\x01\n" +
 	"\x13LeaderRecoveryState\x12%\n" +
 	"!LEADER_RECOVERY_STATE_UNSPECIFIED\x10\x00\x12#\n" +
@@ -2619,12 +2641,13 @@ var file_metadata_v1_record_proto_goTypes = []any{
 	(*ProducerIds)(nil),              // 24: quorate.metadata.v1.ProducerIds
 	(*Lineage)(nil),                  // 25: quorate.metadata.v1.Lineage
 	(*LineageConfirmed)(nil),         // 26: quorate.metadata.v1.LineageConfirmed
-	(*Acl)(nil),                      // 27: quorate.metadata.v1.Acl
-	(*RemoveAcl)(nil),                // 28: quorate.metadata.v1.RemoveAcl
-	(*ScramCredential)(nil),          // 29: quorate.metadata.v1.ScramCredential
-	(*RemoveScramCredential)(nil),    // 30: quorate.metadata.v1.RemoveScramCredential
-	(*ClusterSecret)(nil),            // 31: quorate.metadata.v1.ClusterSecret
-	(*ClientQuota)(nil),              // 32: quorate.metadata.v1.ClientQuota
+	(*ReplicaDamage)(nil),            // 27: quorate.metadata.v1.ReplicaDamage
+	(*Acl)(nil),                      // 28: quorate.metadata.v1.Acl
+	(*RemoveAcl)(nil),                // 29: quorate.metadata.v1.RemoveAcl
+	(*ScramCredential)(nil),          // 30: quorate.metadata.v1.ScramCredential
+	(*RemoveScramCredential)(nil),    // 31: quorate.metadata.v1.RemoveScramCredential
+	(*ClusterSecret)(nil),            // 32: quorate.metadata.v1.ClusterSecret
+	(*ClientQuota)(nil),              // 33: quorate.metadata.v1.ClientQuota
 }
 var file_metadata_v1_record_proto_depIdxs = []int32{
 	7,  // 0: quorate.metadata.v1.Record.register_broker:type_name -> quorate.metadata.v1.RegisterBroker
@@ -2644,36 +2667,37 @@ var file_metadata_v1_record_proto_depIdxs = []int32{
 	11, // 14: quorate.metadata.v1.Record.removed_controller:type_name -> quorate.metadata.v1.RemovedController
 	25, // 15: quorate.metadata.v1.Record.lineage:type_name -> quorate.metadata.v1.Lineage
 	26, // 16: quorate.metadata.v1.Record.lineage_confirmed:type_name -> quorate.metadata.v1.LineageConfirmed
-	27, // 17: quorate.metadata.v1.Record.acl:type_name -> quorate.metadata.v1.Acl
-	28, // 18: quorate.metadata.v1.Record.remove_acl:type_name -> quorate.metadata.v1.RemoveAcl
-	29, // 19: quorate.metadata.v1.Record.scram_credential:type_name -> quorate.metadata.v1.ScramCredential
-	30, // 20: quorate.metadata.v1.Record.remove_scram_credential:type_name -> quorate.metadata.v1.RemoveScramCredential
-	31, // 21: quorate.metadata.v1.Record.cluster_secret:type_name -> quorate.metadata.v1.ClusterSecret
-	32, // 22: quorate.metadata.v1.Record.client_quota:type_name -> quorate.metadata.v1.ClientQuota
-	5,  // 23: quorate.metadata.v1.RegisterBroker.listeners:type_name -> quorate.metadata.v1.Listener
-	6,  // 24: quorate.metadata.v1.RegisterBroker.features:type_name -> quorate.metadata.v1.FeatureRange
-	0,  // 25: quorate.metadata.v1.RegisterBroker.stop_kind:type_name -> quorate.metadata.v1.StopKind
-	1,  // 26: quorate.metadata.v1.BrokerRegistrationChange.reason:type_name -> quorate.metadata.v1.ChangeReason
-	5,  // 27: quorate.metadata.v1.RegisterController.listeners:type_name -> quorate.metadata.v1.Listener
-	6,  // 28: quorate.metadata.v1.RegisterController.features:type_name -> quorate.metadata.v1.FeatureRange
-	2,  // 29: quorate.metadata.v1.Partition.leader_recovery_state:type_name -> quorate.metadata.v1.LeaderRecoveryState
-	15, // 30: quorate.metadata.v1.PartitionChange.leader:type_name -> quorate.metadata.v1.LeaderChange
-	14, // 31: quorate.metadata.v1.PartitionChange.isr:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 32: quorate.metadata.v1.PartitionChange.elr:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 33: quorate.metadata.v1.PartitionChange.last_known_elr:type_name -> quorate.metadata.v1.BrokerIds
-	2,  // 34: quorate.metadata.v1.PartitionChange.leader_recovery_state:type_name -> quorate.metadata.v1.LeaderRecoveryState
-	14, // 35: quorate.metadata.v1.PartitionChange.replicas:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 36: quorate.metadata.v1.PartitionChange.adding_replicas:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 37: quorate.metadata.v1.PartitionChange.removing_replicas:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 38: quorate.metadata.v1.PartitionChange.original_replicas:type_name -> quorate.metadata.v1.BrokerIds
-	1,  // 39: quorate.metadata.v1.PartitionChange.reason:type_name -> quorate.metadata.v1.ChangeReason
-	18, // 40: quorate.metadata.v1.PendingDeletion.replicas:type_name -> quorate.metadata.v1.PendingReplica
-	3,  // 41: quorate.metadata.v1.Config.resource_type:type_name -> quorate.metadata.v1.ResourceType
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	27, // 17: quorate.metadata.v1.Record.replica_damage:type_name -> quorate.metadata.v1.ReplicaDamage
+	28, // 18: quorate.metadata.v1.Record.acl:type_name -> quorate.metadata.v1.Acl
+	29, // 19: quorate.metadata.v1.Record.remove_acl:type_name -> quorate.metadata.v1.RemoveAcl
+	30, // 20: quorate.metadata.v1.Record.scram_credential:type_name -> quorate.metadata.v1.ScramCredential
+	31, // 21: quorate.metadata.v1.Record.remove_scram_credential:type_name -> quorate.metadata.v1.RemoveScramCredential
+	32, // 22: quorate.metadata.v1.Record.cluster_secret:type_name -> quorate.metadata.v1.ClusterSecret
+	33, // 23: quorate.metadata.v1.Record.client_quota:type_name -> quorate.metadata.v1.ClientQuota
+	5,  // 24: quorate.metadata.v1.RegisterBroker.listeners:type_name -> quorate.metadata.v1.Listener
+	6,  // 25: quorate.metadata.v1.RegisterBroker.features:type_name -> quorate.metadata.v1.FeatureRange
+	0,  // 26: quorate.metadata.v1.RegisterBroker.stop_kind:type_name -> quorate.metadata.v1.StopKind
+	1,  // 27: quorate.metadata.v1.BrokerRegistrationChange.reason:type_name -> quorate.metadata.v1.ChangeReason
+	5,  // 28: quorate.metadata.v1.RegisterController.listeners:type_name -> quorate.metadata.v1.Listener
+	6,  // 29: quorate.metadata.v1.RegisterController.features:type_name -> quorate.metadata.v1.FeatureRange
+	2,  // 30: quorate.metadata.v1.Partition.leader_recovery_state:type_name -> quorate.metadata.v1.LeaderRecoveryState
+	15, // 31: quorate.metadata.v1.PartitionChange.leader:type_name -> quorate.metadata.v1.LeaderChange
+	14, // 32: quorate.metadata.v1.PartitionChange.isr:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 33: quorate.metadata.v1.PartitionChange.elr:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 34: quorate.metadata.v1.PartitionChange.last_known_elr:type_name -> quorate.metadata.v1.BrokerIds
+	2,  // 35: quorate.metadata.v1.PartitionChange.leader_recovery_state:type_name -> quorate.metadata.v1.LeaderRecoveryState
+	14, // 36: quorate.metadata.v1.PartitionChange.replicas:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 37: quorate.metadata.v1.PartitionChange.adding_replicas:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 38: quorate.metadata.v1.PartitionChange.removing_replicas:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 39: quorate.metadata.v1.PartitionChange.original_replicas:type_name -> quorate.metadata.v1.BrokerIds
+	1,  // 40: quorate.metadata.v1.PartitionChange.reason:type_name -> quorate.metadata.v1.ChangeReason
+	18, // 41: quorate.metadata.v1.PendingDeletion.replicas:type_name -> quorate.metadata.v1.PendingReplica
+	3,  // 42: quorate.metadata.v1.Config.resource_type:type_name -> quorate.metadata.v1.ResourceType
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_metadata_v1_record_proto_init() }
@@ -2681,6 +2705,7 @@ func file_metadata_v1_record_proto_init() {
 	if File_metadata_v1_record_proto != nil {
 		return
 	}
+	file_metadata_v1_damage_proto_init()
 	file_metadata_v1_security_proto_init()
 	file_metadata_v1_record_proto_msgTypes[0].OneofWrappers = []any{
 		(*Record_RegisterBroker)(nil),
@@ -2700,6 +2725,7 @@ func file_metadata_v1_record_proto_init() {
 		(*Record_RemovedController)(nil),
 		(*Record_Lineage)(nil),
 		(*Record_LineageConfirmed)(nil),
+		(*Record_ReplicaDamage)(nil),
 		(*Record_Acl)(nil),
 		(*Record_RemoveAcl)(nil),
 		(*Record_ScramCredential)(nil),

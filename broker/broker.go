@@ -26,6 +26,7 @@ import (
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security/certs"
+	brokerpb "github.com/quorate/quorate/proto/broker/v1"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -61,6 +62,7 @@ type Broker struct {
 	// logs and replicas.
 	newest, applied *metadata.Cell
 
+	// incarnation is a random id that identifies this process in the broker's registration.
 	incarnation image.UUID
 	// requestLineage is the lineage number of the image from which the last registration request was built.
 	// registeredLineage is the lineage number of the last accepted request. Each offline recovery of the quorum
@@ -103,6 +105,7 @@ func New(cfg Config, e *env.Env, logger *slog.Logger) (*Broker, error) {
 		newest: metadata.NewCell(), applied: metadata.NewCell(),
 		recovery: lifecycle.NewSignal(), begun: lifecycle.NewSignal(), failed: lifecycle.NewSignal(), done: make(chan struct{}),
 	}
+	rand.Read(b.incarnation[:]) // never fails
 	c, err := client.New(client.Config{Network: b.env.Network, Controllers: cfg.Controllers, ClusterID: cfg.ClusterID, TLS: cfg.TLS, Logger: b.log})
 	if err != nil {
 		return nil, err
@@ -204,6 +207,7 @@ func (b *Broker) Register(reg prometheus.Registerer) error {
 // RegisterServices adds the broker's own gRPC services to a server: the broker's own server, or the server of another
 // node in the same process.
 func (b *Broker) RegisterServices(r grpc.ServiceRegistrar) {
+	brokerpb.RegisterProcessApiServer(r, processServer{incarnation: b.incarnation})
 	b.replicas.RegisterServices(r)
 	b.transactions.RegisterServices(r)
 }
@@ -212,14 +216,6 @@ func (b *Broker) RegisterServices(r grpc.ServiceRegistrar) {
 // the deleted topics in the request. It returns the applied offset. It may be called from any goroutine.
 func (b *Broker) WaitMetadata(ctx context.Context, r *controllerpb.WaitMetadataRequest) (image.MetadataOffset, error) {
 	return reads{b}.Wait(ctx, r)
-}
-
-// newIncarnation returns a random id that identifies this process in the broker's registration.
-func newIncarnation() (id image.UUID, err error) {
-	if _, err = rand.Read(id[:]); err != nil {
-		return id, fmt.Errorf("broker: no random bytes for the incarnation id: %w", err)
-	}
-	return id, nil
 }
 
 // clusterView implements [kafka.Metadata] for the Kafka listener.

@@ -31,10 +31,7 @@ func (b *Broker) Run(ctx context.Context) error {
 
 // prepare reads what the previous process left in the data directory: the applied metadata position, the way it ended,
 // and the list of logs. It does not open the logs.
-func (b *Broker) prepare() (err error) {
-	if b.incarnation, err = newIncarnation(); err != nil {
-		return err
-	}
+func (b *Broker) prepare() error {
 	kept, err := b.kept.Load()
 	if err != nil {
 		return err

@@ -2,7 +2,10 @@ package quorum
 
 import (
 	"context"
+	"errors"
+	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/stats"
@@ -25,6 +28,8 @@ const (
 	// pause is short, because the operating system may close the connections of a process before its listener.
 	recheckPauseMin = 10 * time.Millisecond
 	recheckPauseMax = time.Second
+	// witnessesMax limits the other brokers to which a check connects at the same time.
+	witnessesMax = 8
 )
 
 // brokerProcess identifies a process of a broker. Each start of a broker has another epoch.
@@ -40,6 +45,9 @@ type brokerProcess struct {
 // timeout, changes nothing. A broker that is alive although its address refuses connections returns with its next
 // heartbeat. Its session does not end early again, so that it is not fenced repeatedly.
 //
+// A refusal counts only if the address of another active broker, a witness, accepts connections. If all addresses
+// refuse them, the cause may be a proxy or a firewall, and no other broker could take over anyway.
+//
 // All methods may be called from any goroutine. At most one check runs for each registered broker.
 type brokerProcesses struct {
 	ctx      context.Context // the checks end with it
@@ -50,7 +58,7 @@ type brokerProcesses struct {
 	fence func(ctx context.Context, p brokerProcess, address string) error
 
 	mu sync.Mutex
-	// heartbeats contains the open connection on which each broker has sent its newest heartbeat.
+	// heartbeats contains the connection on which each broker has sent its newest heartbeat.
 	heartbeats map[image.BrokerID]heartbeatConnection
 	checks     map[brokerProcess]bool
 	// ended contains the epochs of the brokers whose session has ended early.
@@ -77,16 +85,34 @@ func (n *Node) newBrokerProcesses(ctx context.Context) *brokerProcesses {
 	}
 }
 
+// errLastBroker is the reason why a broker whose address refuses connections keeps its session.
+var errLastBroker = errors.New("quorum: no other broker is active")
+
 func (n *Node) fenceRefusingBroker(ctx context.Context, p brokerProcess, address string) error {
-	id := int32(p.id)
+	return n.fenceEarly(ctx, "ConnectionRefused", p, func(v controller.View) eventloop.Plan {
+		if len(otherActiveBrokers(v.Image, p.id)) == 0 { // concurrent checks may have fenced the witnesses
+			return eventloop.PlanOf(controller.Decision[controller.Done]{}, errLastBroker)
+		}
+		return eventloop.PlanOf(controller.FenceRefusingBroker(v, p.id, p.epoch, address))
+	})
+}
+
+// fenceEarly runs a decision that may fence a broker before its session expires, and waits until it is committed.
+func (n *Node) fenceEarly(ctx context.Context, cause string, p brokerProcess, decide func(controller.View) eventloop.Plan) error {
 	_, _, err := eventloop.Await[controller.Done](ctx, n.loop, &eventloop.Operation{
-		Cause: &metadatapb.Cause{Name: "ConnectionRefused", BrokerId: &id},
-		Decide: func(v controller.View) eventloop.Plan {
-			return eventloop.PlanOf(controller.FenceRefusingBroker(v, p.id, p.epoch, address))
-		},
+		Cause: &metadatapb.Cause{Name: cause, BrokerId: new(int32(p.id))}, Decide: decide,
 		Size: eventloop.EveryPartition, About: []image.BrokerID{p.id},
 	})
 	return err
+}
+
+func otherActiveBrokers(im *image.Image, except image.BrokerID) (others []image.Broker) {
+	for b := range im.Brokers() {
+		if b.ID != except && b.IsActive() {
+			others = append(others, b)
+		}
+	}
+	return others
 }
 
 // wait returns when the context has ended and no check runs.
@@ -111,6 +137,24 @@ func (w *brokerProcesses) onHeartbeat(ctx context.Context, p brokerProcess) {
 	}
 }
 
+// linkOf returns the state of the connection on which a broker has sent its newest heartbeat.
+func (w *brokerProcesses) linkOf(p brokerProcess) linkState {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.link(p)
+}
+
+// link is linkOf for a caller that holds w.mu.
+func (w *brokerProcesses) link(p brokerProcess) linkState {
+	switch h, ok := w.heartbeats[p.id]; {
+	case !ok || h.epoch != p.epoch:
+		return linkNone
+	case h.connection.ended:
+		return linkEnded
+	}
+	return linkOpen
+}
+
 // onConnectionEnd starts a check of the brokers that have sent their newest heartbeat on the connection.
 func (w *brokerProcesses) onConnectionEnd(c *connection) {
 	w.mu.Lock()
@@ -118,7 +162,6 @@ func (w *brokerProcesses) onConnectionEnd(c *connection) {
 	c.ended = true
 	for id, h := range w.heartbeats {
 		if h.connection == c {
-			delete(w.heartbeats, id)
 			w.startCheck(brokerProcess{id, h.epoch})
 		}
 	}
@@ -129,6 +172,11 @@ func (w *brokerProcesses) onConnectionEnd(c *connection) {
 func (w *brokerProcesses) onActivated() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	for id, h := range w.heartbeats {
+		if h.connection.ended { // the broker may have used another controller since then
+			delete(w.heartbeats, id)
+		}
+	}
 	for b := range w.image().Brokers() {
 		w.startCheck(brokerProcess{b.ID, b.Epoch})
 	}
@@ -148,7 +196,7 @@ func (w *brokerProcesses) startCheck(p brokerProcess) {
 // caller holds w.mu.
 func (w *brokerProcesses) addressToCheck(p brokerProcess) string {
 	b, ok := w.image().Broker(p.id)
-	_, connected := w.heartbeats[p.id]
+	connected := w.link(p) == linkOpen
 	if !ok || b.Epoch != p.epoch || b.Fenced || connected || w.ended[p.id] == p.epoch || !w.isActive() || w.ctx.Err() != nil {
 		return ""
 	}
@@ -156,7 +204,7 @@ func (w *brokerProcesses) addressToCheck(p brokerProcess) string {
 }
 
 // check tries to connect to a broker until the broker is connected again or its session has ended. It ends the session
-// after refusalsMin successive refusals.
+// after refusalsMin successive refusals, if there is a witness.
 func (w *brokerProcesses) check(p brokerProcess) {
 	refusals, pause := 0, recheckPauseMin
 	for {
@@ -170,18 +218,44 @@ func (w *brokerProcesses) check(p brokerProcess) {
 		w.mu.Unlock()
 		if !client.IsRefused(w.ctx, w.network, address) {
 			refusals = 0
-			env.Sleep(w.ctx, pause)
-			pause = min(2*pause, recheckPauseMax)
+		} else if refusals++; refusals < refusalsMin {
+			env.Sleep(w.ctx, refusalPause)
 			continue
-		}
-		if refusals++; refusals >= refusalsMin && w.fence(w.ctx, p, address) == nil {
+		} else if w.hasWitness(p.id) && w.isStillRefused(p, address) && w.fence(w.ctx, p, address) == nil {
 			w.mu.Lock()
 			w.ended[p.id] = p.epoch
 			w.mu.Unlock()
 			continue
 		}
-		env.Sleep(w.ctx, refusalPause)
+		env.Sleep(w.ctx, pause)
+		pause = min(2*pause, recheckPauseMax)
 	}
+}
+
+// isStillRefused repeats the check after a witness was found, because all addresses may have returned meanwhile.
+func (w *brokerProcesses) isStillRefused(p brokerProcess, address string) bool {
+	return client.IsRefused(w.ctx, w.network, address) && w.linkOf(p) != linkOpen
+}
+
+// hasWitness reports whether the address of another active broker accepts connections. In a large cluster it tries a
+// random selection.
+func (w *brokerProcesses) hasWitness(suspect image.BrokerID) bool {
+	others := otherActiveBrokers(w.image(), suspect)
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	ctx, cancel := context.WithCancel(w.ctx)
+	defer cancel()
+	var found atomic.Bool
+	var attempts sync.WaitGroup
+	for _, b := range others[:min(len(others), witnessesMax)] {
+		attempts.Go(func() {
+			if address := b.Address("GRPC"); address != "" && client.Accepts(ctx, w.network, address) {
+				found.Store(true)
+				cancel()
+			}
+		})
+	}
+	attempts.Wait()
+	return found.Load()
 }
 
 // TagConn implements [stats.Handler]. The contexts of all calls on a connection contain the connection.

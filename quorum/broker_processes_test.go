@@ -94,3 +94,42 @@ func TestRefusingAddressFencesOnlyOnce(t *testing.T) {
 		}
 	})
 }
+
+// Proxies in front of all brokers refuse connections, and another controller becomes active. No live broker is fenced.
+func TestRefusalsOfAllBrokersFenceNone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, listeners := startOnHosts(t)
+		for _, l := range listeners {
+			l.Close()
+		}
+		first := c.Active(t)
+		before := first.Node.Metadata()
+		c.Kill(t, first)
+		next := c.Active(t, first)
+		<-time.After(2 * controller.DefaultLimits().SessionTimeout)
+		c.Network.Sever("*", "*")
+		<-time.After(5 * time.Second)
+		for was := range before.Brokers() {
+			if is, _ := next.Node.Metadata().Broker(was.ID); is.Fenced || is.StateSinceMs != was.StateSinceMs {
+				t.Errorf("broker %v was fenced", was.ID)
+			}
+		}
+	})
+}
+
+func TestLastBrokerKeepsItsSessionDespiteRefusals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := startOnHosts(t)
+		for id := range int32(3) {
+			c.Network.Down(fmt.Sprintf("b%d", id+1))
+			<-time.After(earlyMax)
+			if want := id < 2; fenced(t, c, id+1) != want {
+				t.Errorf("broker %d: fenced is %v", id+1, !want)
+			}
+		}
+		<-time.After(controller.DefaultLimits().SessionTimeout)
+		if !fenced(t, c, 3) {
+			t.Error("the last broker is not fenced after its session")
+		}
+	})
+}

@@ -54,6 +54,7 @@ func brokerCause(ctx context.Context, name string, id int32) *metadatapb.Cause {
 
 // RegisterBroker implements BrokerApi.
 func (s *brokerServer) RegisterBroker(ctx context.Context, r *controllerpb.RegisterBrokerRequest) (*controllerpb.RegisterBrokerResponse, error) {
+	s.n.endPreviousSession(ctx, r)
 	response, _, err := ask(ctx, s.n, brokerCause(ctx, "RegisterBroker", r.GetBrokerId()), r, controller.RegisterBroker, eventloop.EveryPartition)
 	return response, err
 }

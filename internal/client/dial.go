@@ -74,6 +74,15 @@ func DialOptions(network env.Network) []grpc.DialOption {
 // IsRefused reports whether a host refuses connections to a GRPC listener, because no process listens at the address. It
 // is false if the host does not answer within a second.
 func IsRefused(ctx context.Context, network env.Network, address string) bool {
+	return errors.Is(tryConnect(ctx, network, address), syscall.ECONNREFUSED)
+}
+
+// Accepts reports whether a GRPC listener accepts a connection in time.
+func Accepts(ctx context.Context, network env.Network, address string) bool {
+	return tryConnect(ctx, network, address) == nil
+}
+
+func tryConnect(ctx context.Context, network env.Network, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	conn, err := network.Dial(ctx, address)
@@ -81,7 +90,7 @@ func IsRefused(ctx context.Context, network env.Network, address string) bool {
 		_, _ = io.WriteString(conn, preface) // otherwise the listener would count the connection as foreign
 		conn.Close()
 	}
-	return errors.Is(err, syscall.ECONNREFUSED)
+	return err
 }
 
 // Target returns the gRPC target for an address host:port. gRPC does not resolve the name itself.

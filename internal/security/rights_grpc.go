@@ -10,6 +10,7 @@ import (
 // have the whole metadata log anyway.
 var grpcRights = map[string]Rights{
 	controllerpb.ControllerApi_RegisterController_FullMethodName: {Controllers: true},
+	brokerpb.ProcessApi_DescribeProcess_FullMethodName:           {Controllers: true},
 
 	controllerpb.BrokerApi_RegisterBroker_FullMethodName:      {Brokers: true},
 	controllerpb.BrokerApi_BrokerHeartbeat_FullMethodName:     {Brokers: true},

@@ -60,13 +60,19 @@ func fenceStale(v View, max int) Decision[Done] {
 // FenceRefusingBroker fences a broker before its session expires, because its address refuses connections. It does
 // nothing if the broker is already fenced or has another epoch. A broker that is alive returns with its next heartbeat.
 func FenceRefusingBroker(v View, id image.BrokerID, epoch image.BrokerEpoch, address string) (Decision[Done], error) {
-	b, ok := v.Image.Broker(id)
-	if !ok || b.Epoch != epoch || b.Fenced {
-		return Decision[Done]{}, nil
+	return fenceProcess(v, id, epoch, address+" refuses connections"), nil
+}
+
+// FenceRestartedBroker is like [FenceRefusingBroker], for a broker whose process has ended and was started again.
+func FenceRestartedBroker(v View, id image.BrokerID, epoch image.BrokerEpoch) (Decision[Done], error) {
+	return fenceProcess(v, id, epoch, "its process has ended, and a new one registers"), nil
+}
+
+func fenceProcess(v View, id image.BrokerID, epoch image.BrokerEpoch, why string) Decision[Done] {
+	if b, ok := v.Image.Broker(id); !ok || b.Epoch != epoch || b.Fenced {
+		return Decision[Done]{}
 	}
-	return fence(v, []image.BrokerID{id}, append(StaleBrokers(v), id), func(image.BrokerID) string {
-		return address + " refuses connections"
-	}), nil
+	return fence(v, []image.BrokerID{id}, append(StaleBrokers(v), id), func(image.BrokerID) string { return why })
 }
 
 // fence fences the brokers in next. The brokers in leaving will be fenced soon, so they become leaders only if no other

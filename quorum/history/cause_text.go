@@ -133,8 +133,11 @@ func (s sentence) change() string {
 
 // session returns a text with the brokers whose sessions have ended.
 func (s sentence) session() string {
-	if s.e.GetCause().GetName() == "ConnectionRefused" {
+	switch s.e.GetCause().GetName() {
+	case "ConnectionRefused":
 		return s.about(" refuses connections")
+	case "BrokerRestarted":
+		return s.about(" was restarted")
 	}
 	text := s.about("'s session ended")
 	if who, many := strings.CutPrefix(text, "brokers "); many {

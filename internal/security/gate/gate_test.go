@@ -142,10 +142,10 @@ func TestRolesDoNotContainEachOther(t *testing.T) {
 			conn    *grpc.ClientConn
 			allowed string
 		}{
-			"controller": {s.as(certstest.Controller(0)), "ControllerApi" + reads},
+			"controller": {s.as(certstest.Controller(0)), "ControllerApi ProcessApi" + reads},
 			"broker":     {s.as(certstest.Broker(0)), "BrokerApi MetadataStream ReplicaApi TransactionApi CreateTopics" + reads},
 			"super user": {s.as(certs.Request{Name: "admin"}), "OperatorApi" + reads},
-			"controller with the subject of a super user": {s.as(certs.Request{Name: "admin", Node: security.Node{Controller: true}}), "ControllerApi" + reads},
+			"controller with the subject of a super user": {s.as(certs.Request{Name: "admin", Node: security.Node{Controller: true}}), "ControllerApi ProcessApi" + reads},
 			"user without rights": {s.as(certs.Request{Name: "eve"}), // these methods check each item
 				"CreateTopics DeleteTopics CreatePartitions AlterConfigs DescribeTopics DescribeConfigs ListReassignments ListDeletions"},
 		} {

@@ -24,7 +24,7 @@ func featureUpdates(pairs ...any) *kmsg.UpdateFeaturesRequest {
 // Every version of the request finalizes levels, and ApiVersions returns them with their metadata offset.
 func TestUpdateFeaturesOverKafka(t *testing.T) {
 	const elr = image.FeatureEligibleLeaderReplicas
-	const all = "eligible.leader.replicas.version=0-1 group.version=0-1 metadata.version=1-2 transaction.version=0-2"
+	const all = "eligible.leader.replicas.version=0-1 group.version=0-1 metadata.version=1-3 transaction.version=0-2"
 	r := start(t)
 	w := r.dial()
 	finalized := func(version int16) string {
@@ -69,7 +69,7 @@ func TestUpdateFeaturesOverKafka(t *testing.T) {
 	update(2, featureUpdates(elr, 1, 1), 0)
 	update(1, featureUpdates(elr, 0, 1), kerr.InvalidUpdateVersion.Code)
 	for version, want := range map[int16]string{
-		0: "supported finalized", 2: "supported finalized", 3: "supported metadata.version=1-2 finalized " + elr + "=1-1",
+		0: "supported finalized", 2: "supported finalized", 3: "supported metadata.version=1-3 finalized " + elr + "=1-1",
 		4: "supported " + all + " finalized " + elr + "=1-1",
 	} {
 		if got := finalized(version); got != want {

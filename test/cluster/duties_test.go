@@ -167,9 +167,9 @@ func elect(o operator) {
 func updateFeatures(o operator) {
 	o.t.Helper()
 	const elr = "eligible.leader.replicas.version"
-	o.does("feature describe", 0, elr+" 1 0-1 all nodes", "metadata.version 2 1-2 all nodes")
-	o.does("feature upgrade metadata.version=3", 1, "error: INVALID_UPDATE_VERSION", "level 3 is supported by no node",
-		"controllers 1001, 1002, 1003 support 1-2", "brokers 1, 2, 3 support 1-2")
+	o.does("feature describe", 0, elr+" 1 0-1 all nodes", "metadata.version 3 1-3 all nodes")
+	o.does("feature upgrade metadata.version=4", 1, "error: INVALID_UPDATE_VERSION", "level 4 is supported by no node",
+		"controllers 1001, 1002, 1003 support 1-3", "brokers 1, 2, 3 support 1-3")
 	o.does("feature upgrade "+elr+"=0", 1, "request a downgrade")
 	o.does("feature downgrade nosuch=0", 1, "error: INVALID_UPDATE_VERSION: feature nosuch: no node supports it", elr)
 	o.does("feature downgrade "+elr+"=0 --dry-run", 0, "would have downgraded feature "+elr, "FeatureLevel ")
@@ -203,7 +203,7 @@ func loseAndRegainABroker(o operator) {
 	o.does("check stop 3 --margin 1", 1, "partition orders-0: in-sync replicas left: 2, needed: 3")
 	o.c.Kill(o.t, 3)
 	o.c.AwaitBroker(o.t, 3, "FENCED")
-	o.does("broker describe 3", 0, "State: FENCED", "metadata.version: levels 1 to 2")
+	o.does("broker describe 3", 0, "State: FENCED", "metadata.version: levels 1 to 3")
 	o.does("topic describe orders --states", 0, "3:Offline(is fenced)")
 	if n := o.c.Metric(o.t, `quorate_metadata_replica_states{state="Offline"}`); n < 3 {
 		o.t.Errorf("the metrics report %v offline replicas, want at least 3", n)

@@ -18,7 +18,7 @@ WORLDS ?=
 BUG    ?=
 
 .DEFAULT_GOAL := help
-.PHONY: help build test-unit test-process test-clients screenshots test lint proto proto-check rewrite bench acceptance chaos sim sim-bugs model counts fuzz clean
+.PHONY: help build test-unit test-process test-clients screenshots test lint proto proto-check compat upgrade rewrite bench acceptance chaos sim sim-bugs model counts fuzz clean
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -53,6 +53,12 @@ proto: ## generate the Go code of the .proto files
 
 proto-check: ## check that the generated code is current and that no .proto change breaks older releases
 	@.ci/proto-check
+
+compat: ## check that programs and scripts for earlier releases keep working
+	@.ci/compat
+
+upgrade: ## upgrade a cluster of the previous release under load and faults, and roll it back; needs the Git history
+	@.ci/compat upgrade
 
 rewrite: ## write the current results into the golden files; review them like code
 	go test $$(grep -rl --include='*_test.go' -e 'datadriven\.' -e 'golden\.' . | xargs -n1 dirname | sort -u) -rewrite

@@ -69,6 +69,9 @@ func (l *Log) write(records []byte, config *LogConfig, now time.Time) error {
 	if err := l.identify(); err != nil {
 		return err
 	}
+	if err := l.storeRemovalBeforeWrite(); err != nil {
+		return err
+	}
 	end := l.LogEndOffset()
 	for b := range recordbatch.All(records) {
 		if newest, ok := l.epochs.latest(); !ok || int32(newest.Epoch) < b.LeaderEpoch() {

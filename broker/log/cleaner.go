@@ -92,6 +92,7 @@ func (m *Manager) CompactDirtiest(ctx context.Context) bool {
 	switch {
 	case err == nil:
 		delete(m.cleaner.failed, l)
+		l.notifyProgress()
 		m.updateCleanerStats(func(s *CleanerStats) { s.Compactions++ })
 		m.logger.Info("log compacted", "log", l.name.String(), "bytesBefore", before, "bytesAfter", l.Size(), "took", m.env.Now().Sub(began))
 	case ctx.Err() == nil && l.usable() == nil:
@@ -124,9 +125,12 @@ func (m *Manager) dirtiest(now time.Time) *Log {
 	var worst dirt
 	ratio := 0.0
 	for _, l := range logs {
+		if l.rollForCompaction(now) != nil {
+			continue // the log is offline or closed
+		}
 		d, err := l.dirt(now)
 		if err != nil {
-			continue // the log is offline or closed
+			continue
 		}
 		ratio = max(ratio, d.ratio)
 		if d.due && (worst.log == nil || d.ratio > worst.ratio) && !now.Before(m.cleaner.failed[l].retryAt) {

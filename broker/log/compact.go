@@ -44,6 +44,11 @@ type compaction struct {
 	aborted abortedSpans
 	// open contains the producers with records in a transaction whose marker follows.
 	open map[int64]bool
+	// removable is the offset below which tombstones and markers may be removed. waiting is the first one that remains.
+	removable int64
+	waiting   keptRecord
+	// settles is set if the batches of committed transactions become ordinary ones. See [Log.CoordinateRemovals].
+	settles bool
 
 	in      []byte
 	records []hashedRecord
@@ -73,9 +78,10 @@ type lastBatch struct {
 // compact removes old records of each key from the log. keyBytesMax limits the memory for keys.
 func (l *Log) compact(ctx context.Context, keyBytesMax int64, pace func(ctx context.Context, bytes int) error) error {
 	c, from, err := l.beginCompaction(pace)
-	if err != nil || from >= c.limit {
+	if err != nil {
 		return err
 	}
+	from = min(from, c.limit) // without new records, the pass removes only tombstones and markers
 	c.keys = newKeyOffsets(c.limit-from, keyBytesMax)
 	if err := c.readKeys(ctx, from); err != nil {
 		return err
@@ -86,7 +92,11 @@ func (l *Log) compact(ctx context.Context, keyBytesMax int64, pace func(ctx cont
 	}
 	for len(c.sources) > 0 && c.sources[0].base < c.end {
 		n := c.group()
-		if err := c.replace(ctx, c.sources[:n]); err != nil && !errors.Is(err, errRetired) {
+		err := c.replace(ctx, c.sources[:n])
+		if errors.Is(err, errRetired) && c.endOf(n-1) > l.LogStartOffset() {
+			return errChanged // the other segments of the group are not compacted
+		}
+		if err != nil && !errors.Is(err, errRetired) {
 			return err
 		}
 		c.sources = c.sources[n:]
@@ -106,9 +116,10 @@ func (l *Log) beginCompaction(pace func(context.Context, int) error) (c *compact
 	c = &compaction{
 		log: l, now: now, pace: pace, sources: list, limit: limit, truncations: l.truncations,
 		horizonMs: now.Add(config.DeleteRetention).UnixMilli(), last: l.producers.lastBatches(), open: make(map[int64]bool),
-		aborted: l.abortedBelow(limit),
+		aborted: l.abortedBelow(limit), removable: l.removalLimit(), settles: l.isCoordinated(),
 	}
-	return c, max(l.LogStartOffset(), l.compactedTo()), nil
+	// After a restart, followers must still learn below which offset tombstones may be missing.
+	return c, max(l.LogStartOffset(), l.compactedTo()), l.check(l.storeRemoval())
 }
 
 // dropSnapshotsBelow removes the snapshots of the producers' state below an offset. They may contain open transactions
@@ -132,13 +143,21 @@ func (l *Log) dropSnapshotsBelow(offset int64) error {
 func (l *Log) compacted(c *compaction) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.truncations != c.truncations {
+	if l.truncations != c.truncations || l.hasKnownDamage() {
 		return errChanged
 	}
+	if err := l.usable(); err != nil {
+		return err
+	}
 	l.offsets.Lock()
-	defer l.offsets.Unlock()
+	r := &l.offsets.removal
+	r.settled, r.kept = min(r.settled, l.offsets.compacted), c.waiting
+	if c.settles {
+		r.settled = max(r.settled, c.end)
+	}
 	l.offsets.compacted = max(l.offsets.compacted, c.end)
-	return l.usable()
+	l.offsets.Unlock()
+	return l.check(l.storeRemoval())
 }
 
 // readKeys finds the newest offset of each key between the offset from and c.limit. It sets c.end to the offset at which

@@ -15,15 +15,27 @@ func (c *compaction) appendCompacted(out []byte, b recordbatch.Batch) ([]byte, e
 	if b.IsControl() {
 		return c.appendMarker(out, b)
 	}
+	begin := len(out)
+	out, err := c.appendRecords(out, b)
+	if err != nil || len(c.kept) == 0 || !b.IsTransactional() {
+		return out, err
+	}
+	if c.settles && b.NextOffset() <= c.end { // it is below the last stable offset and not aborted
+		recordbatch.Batch(out[begin:]).ClearTransactional()
+	} else {
+		c.open[b.ProducerID()] = true
+	}
+	return out, nil
+}
+
+// appendRecords appends a batch that is not a control batch, with the records that remain.
+func (c *compaction) appendRecords(out []byte, b recordbatch.Batch) ([]byte, error) {
 	plain, tombstone, err := c.keep(b)
 	if err != nil {
 		return nil, err
 	}
 	if len(c.kept) == 0 {
 		return c.appendEmpty(out, b)
-	}
-	if b.IsTransactional() {
-		c.open[b.ProducerID()] = true
 	}
 	horizon := tombstone && !b.HasDeleteHorizon()
 	if len(c.kept) == int(b.Count()) && !horizon {
@@ -59,8 +71,6 @@ func (c *compaction) keep(b recordbatch.Batch) (plain recordbatch.Batch, tombsto
 	if plain, err = b.Recompress(recordbatch.CodecNone, 0); err != nil {
 		return nil, false, err
 	}
-	horizonMs, hasHorizon := b.DeleteHorizon()
-	expired := hasHorizon && horizonMs <= c.now.UnixMilli()
 	if err := c.readRecords(plain, compacted); err != nil {
 		return nil, false, err
 	}
@@ -70,7 +80,7 @@ func (c *compaction) keep(b recordbatch.Batch) (plain recordbatch.Batch, tombsto
 		}
 		for i := range records {
 			r := &records[i]
-			if r.offset < c.end && (r.keyless || r.tombstone && expired || c.isOutdated(r)) {
+			if r.offset < c.end && (r.keyless || c.isOutdated(r) || r.tombstone && c.expires(b, r.offset)) {
 				continue
 			}
 			tombstone = tombstone || r.tombstone
@@ -78,6 +88,23 @@ func (c *compaction) keep(b recordbatch.Batch) (plain recordbatch.Batch, tombsto
 		}
 	}
 	return plain, tombstone, nil
+}
+
+// expires reports whether the tombstone or marker at an offset of b is removed now: its delete horizon has passed, and
+// all replicas have compacted it. Otherwise, it notes the first one for a later pass.
+func (c *compaction) expires(b recordbatch.Batch, offset int64) bool {
+	horizonMs, hasHorizon := b.DeleteHorizon()
+	if !hasHorizon {
+		horizonMs = c.horizonMs
+	}
+	k := keptRecord{offset + 1, horizonMs}
+	if hasHorizon && k.isExpired(c.now) && offset < c.removable {
+		return true
+	}
+	if c.waiting.next == 0 {
+		c.waiting = k
+	}
+	return false
 }
 
 // isOutdated reports whether there is a newer record with the key of r.
@@ -99,7 +126,7 @@ func (c *compaction) appendEmpty(out []byte, b recordbatch.Batch) ([]byte, error
 }
 
 // appendMarker appends the batch with a transaction marker. The marker remains as long as the log has records of its
-// transaction, and then until its delete horizon has passed. Otherwise, readers could see a transaction without an end.
+// transaction, and then until it expires. Otherwise, readers could see a transaction without an end.
 func (c *compaction) appendMarker(out []byte, b recordbatch.Batch) ([]byte, error) {
 	if b.Count() == 0 {
 		return c.appendEmpty(out, b)
@@ -109,12 +136,13 @@ func (c *compaction) appendMarker(out []byte, b recordbatch.Batch) ([]byte, erro
 	}
 	open := c.open[b.ProducerID()]
 	delete(c.open, b.ProducerID())
-	horizonMs, hasHorizon := b.DeleteHorizon()
 	switch {
-	case open || hasHorizon && c.now.UnixMilli() < horizonMs:
+	case open:
 		return append(out, b...), nil
-	case hasHorizon:
+	case c.expires(b, b.BaseOffset()):
 		return c.appendEmpty(out, b)
+	case b.HasDeleteHorizon():
+		return append(out, b...), nil
 	}
 	marked, err := b.WithDeleteHorizon(c.horizonMs)
 	return append(out, marked...), err

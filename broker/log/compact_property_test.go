@@ -91,13 +91,20 @@ func TestCompactionKeepsNewestValues(t *testing.T) {
 // read_committed find it.
 func liveValues(t tester, l *log.Log) map[string]string {
 	t.Helper()
+	values, _ := valuesIn(t, readAll(t, l, 0, l.LogEndOffset()))
+	return values
+}
+
+// valuesIn is like liveValues for the batches in p. It also returns the number of records without a marker.
+func valuesIn(t tester, p []byte) (values map[string]string, unended int) {
+	t.Helper()
 	type record struct {
 		offset     int64
 		key, value string
 	}
 	var committed []record
 	open := map[int64][]record{}
-	for b, err := range recordbatch.All(readAll(t, l, 0, l.LogEndOffset())) {
+	for b, err := range recordbatch.All(p) {
 		if err == nil {
 			err = b.Check()
 		}
@@ -124,12 +131,15 @@ func liveValues(t tester, l *log.Log) map[string]string {
 		}
 	}
 	slices.SortFunc(committed, func(a, b record) int { return int(a.offset - b.offset) })
-	values := map[string]string{}
+	values = map[string]string{}
 	for _, r := range committed {
 		values[r.key] = r.value
 	}
 	maps.DeleteFunc(values, func(_, value string) bool { return value == "" })
-	return values
+	for _, records := range open {
+		unended += len(records)
+	}
+	return values, unended
 }
 
 // batchesFrom returns the batches that contain records at or above an offset.

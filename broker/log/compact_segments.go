@@ -181,7 +181,7 @@ func (l *Log) swap(old []*segment, s *segment, truncations int) error {
 	list := *l.segments.Load()
 	at := slices.Index(list, old[0])
 	err := l.usable()
-	if err == nil && l.truncations != truncations {
+	if err == nil && (l.truncations != truncations || l.hasKnownDamage()) {
 		err = errChanged
 	} else if err == nil && at < 0 {
 		err = errRetired

@@ -43,7 +43,10 @@ func (l *Log) dirt(now time.Time) (dirt, error) {
 	}
 	config, from := l.config.Load(), l.compactedTo()
 	list, limit := l.compactable(now)
-	if !config.Compact || from >= limit {
+	if !config.Compact || l.hasKnownDamage() {
+		return d, nil
+	}
+	if d.due = l.removalIsDue(now, from, limit); from >= limit {
 		return d, nil
 	}
 	var all, dirty int64
@@ -61,13 +64,47 @@ func (l *Log) dirt(now time.Time) (dirt, error) {
 		return d, nil
 	}
 	d.ratio = float64(dirty) / float64(all)
-	d.due = d.ratio > config.DirtyRatioMin
+	d.due = d.due || d.ratio > config.DirtyRatioMin
 	if d.due || config.MaxCompactionLag == NoCompactionLag {
 		return d, nil
 	}
 	since, err := list[first].timeAt(l.handles, max(from, l.LogStartOffset()))
-	d.due = since != recordbatch.NoTimestamp && now.Sub(time.UnixMilli(since)) > config.MaxCompactionLag
+	if written := list[first].written.UnixMilli(); since == recordbatch.NoTimestamp || since > written {
+		since = written
+	}
+	d.due = now.Sub(time.UnixMilli(since)) > config.MaxCompactionLag
 	return d, l.check(err)
+}
+
+// removalIsDue reports whether the log must be compacted only to remove tombstones or markers. from and limit are the
+// range of its new records. A log that still grows removes them in its next regular pass, which saves reading it twice.
+func (l *Log) removalIsDue(now time.Time, from, limit int64) bool {
+	kept := l.removal().kept
+	if !kept.isExpired(now) || kept.next > min(l.removalLimit(), limit) || kept.next <= l.LogStartOffset() {
+		return false
+	}
+	return from >= limit || now.Sub(l.LastGrown()) >= l.config.Load().DeleteRetention
+}
+
+// rollForCompaction ends the active segment if its first record is older than MaxCompactionLag. Otherwise, a log without
+// further appends would never compact these records.
+func (l *Log) rollForCompaction(now time.Time) error {
+	config := l.config.Load()
+	if !config.Compact || config.MaxCompactionLag == NoCompactionLag {
+		return nil
+	}
+	l.mu.Lock()
+	err, s := l.usable(), l.active()
+	due := err == nil && s.size.Load() > 0 && !l.hasKnownDamage() &&
+		max(s.age(now.UnixMilli(), now), now.Sub(s.written)) > config.MaxCompactionLag
+	if due {
+		err = l.check(l.roll(now))
+	}
+	l.mu.Unlock()
+	if !due || err != nil {
+		return err
+	}
+	return l.flush(false) // only synced records are compacted
 }
 
 // timeAt returns the largest timestamp of the batch at an offset, or of the next batch in the segment.

@@ -166,6 +166,9 @@ func (l *Log) settle() error {
 	if err := l.active().finish(l.handles); err != nil {
 		return err
 	}
+	if err := l.keepAppendTimes(); err != nil {
+		return err
+	}
 	if list := *l.segments.Load(); l.producers.end > list[0].base { // without batches, no snapshot is needed
 		if err := l.producers.save(l.env.FS, l.dir); err != nil {
 			return err

@@ -45,7 +45,7 @@ type Recovered struct {
 func (l *Log) load(clean bool, c checkpointed) (Recovered, error) {
 	r := Recovered{Clean: clean}
 	ld := loader{l: l, clean: clean, checkpoint: c, result: &r}
-	for _, step := range []func() error{ld.clearLeftovers, ld.removeRetired, ld.loadSegments, ld.placeEpochs, ld.placeOffsets} {
+	for _, step := range []func() error{ld.clearLeftovers, ld.removeRetired, ld.loadSegments, ld.placeEpochs, ld.placeOffsets, ld.loadRemoval} {
 		if err := step(); err != nil {
 			for _, s := range slices.Concat(ld.segments, *l.segments.Load()) {
 				s.close(l.handles)

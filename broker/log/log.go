@@ -51,11 +51,18 @@ type Log struct {
 	listed *segment
 	policy flushPolicy
 
+	// progressed is the function of CoordinateRemovals, or nil.
+	progressed atomic.Pointer[func()]
+	// storedRemoval and appendTimes are the contents of removalFile and appendTimesFile. Protected by mu.
+	storedRemoval removal
+	appendTimes   []int64
+
 	offsets struct {
 		sync.Mutex
 		start, high, end int64
 		recovery         int64
 		compacted        int64 // the log was compacted up to this offset
+		removal          removal
 		grown            time.Time
 		unstable         unstable
 	}
@@ -163,6 +170,7 @@ func (l *Log) AssignEpoch(epoch image.LeaderEpoch, start int64) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
+	l.lowerRemovable(start) // after an unclean election, the log may be shorter
 	return l.epochs.assign(epoch, start)
 }
 

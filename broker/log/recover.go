@@ -92,7 +92,7 @@ func (l *Log) openSegment(base int64) (*segment, error) {
 		return nil, storage("stat", s.path(kindLog), err)
 	}
 	s.onDisk = true
-	s.created, s.written = info.ModTime(), info.ModTime()
+	s.created = info.ModTime()
 	s.size.Store(info.Size())
 	for _, x := range s.indexes() {
 		size, there, err := fileSize(l.env.FS, x.file.path())

@@ -53,6 +53,9 @@ func (l *Log) ApplyRetention() (int, error) {
 	if err := l.usable(); err != nil {
 		return 0, err
 	}
+	if err := l.keepAppendTimes(); err != nil {
+		return 0, l.check(err)
+	}
 	now, config := l.env.Now(), l.config.Load()
 	start, high, end := l.Offsets()
 	list := *l.segments.Load()
@@ -68,7 +71,8 @@ func (l *Log) ApplyRetention() (int, error) {
 	return n, l.check(l.retireFirst(n, now.Add(config.FileDeleteDelay)))
 }
 
-// retire returns how many of the oldest segments retention may remove.
+// retire returns how many of the oldest segments retention may remove. An empty file in the middle of the log has lost
+// its records, so their age is unknown. It is removed with the next segment that is removed.
 func retire(list []*segment, config *LogConfig, now time.Time, start, high, end int64) int {
 	var total int64
 	for _, s := range list {
@@ -81,16 +85,19 @@ func retire(list []*segment, config *LogConfig, now time.Time, start, high, end 
 			next = list[i+1].base
 		}
 		size := s.size.Load()
-		if next > high || size == 0 {
+		below := next <= start && i+1 < len(list)
+		if next > high {
 			break
 		}
-		below := next <= start && i+1 < len(list)
+		if size == 0 && !below {
+			continue
+		}
 		surplus := config.RetentionBytesMax >= 0 && total-size >= config.RetentionBytesMax
 		if !below && !surplus && !s.expired(config, now) {
 			break
 		}
 		total -= size
-		n++
+		n = i + 1
 	}
 	return n
 }

@@ -193,3 +193,49 @@ func TestRunRemovesDeletedDirectoriesAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestTimeOfAFileRemovesNothing(t *testing.T) {
+	for name, timestamp := range map[string]int64{
+		"now": began.UnixMilli(), "in the future": began.Add(30 * time.Minute).UnixMilli(), "none": recordbatch.NoTimestamp,
+	} {
+		for _, stop := range []func(*rig){(*rig).cleanRestart, (*rig).kill} {
+			r := newRig(t)
+			r.disk.Now = func() time.Time { return began.AddDate(0, 0, -30) }
+			r.start()
+			r.must(follow(t, r.open(foo0), logtest.Batch{LeaderEpoch: 1, Timestamp: timestamp}))
+			stop(r)
+			l, _ := r.load(foo0)
+			l.RaiseHighWatermark(1)
+			for _, c := range [][2]int{{0, 0}, {6, 0}, {8, 1}} {
+				r.clock.now = began.AddDate(0, 0, c[0])
+				if n, err := l.ApplyRetention(); err != nil || n != c[1] {
+					t.Errorf("timestamp %s, day %d: %d segments removed, want %d, %v", name, c[0], n, c[1], err)
+				}
+			}
+		}
+	}
+}
+
+// An empty file does not stop retention, but its offsets stay in the log as long as the next segment does.
+func TestRetentionPassesAnEmptyFile(t *testing.T) {
+	r := newRig(t)
+	r.config.Log.SegmentBytesMax, r.config.Log.RetentionAgeMax = 100, time.Hour
+	r.start()
+	l := r.open(foo0)
+	for i := range int64(4) {
+		r.clock.now = began.Add(time.Duration(i) * time.Hour)
+		r.must(follow(t, l, logtest.Batch{LeaderEpoch: 1, BaseOffset: i, Timestamp: r.clock.now.UnixMilli()}))
+	}
+	l.RaiseHighWatermark(4)
+	r.cleanRestart()
+	for _, suffix := range []string{"log", "index", "timeindex"} {
+		r.write(dataDir+"/foo-0/00000000000000000001."+suffix, "")
+	}
+	l, _ = r.load(foo0)
+	for _, start := range []int64{1, 3} {
+		if _, err := l.ApplyRetention(); err != nil || l.LogStartOffset() != start {
+			t.Errorf("the log starts at %d, want %d, %v", l.LogStartOffset(), start, err)
+		}
+		r.clock.now = r.clock.now.Add(time.Minute)
+	}
+}

@@ -35,7 +35,7 @@ type segment struct {
 
 	// The following fields may be used only while the log's writer lock is held.
 	created        time.Time
-	written        time.Time // when the newest batch was appended
+	written        time.Time // when the newest batch was appended, or a later time; see keepAppendTimes
 	firstTimestamp int64     // NoTimestamp if unknown
 	sinceIndex     int64     // bytes since the newest index entry
 	lastTime       timeEntry

@@ -127,6 +127,7 @@ func (l *Log) moveEnd(start, end int64) (lowered bool) {
 	lowered = l.offsets.recovery > end
 	l.offsets.recovery = min(l.offsets.recovery, end)
 	l.offsets.compacted = min(l.offsets.compacted, end)
+	l.offsets.removal.removable = min(l.offsets.removal.removable, end)
 	return lowered
 }
 

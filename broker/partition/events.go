@@ -67,6 +67,8 @@ type FollowerFetched struct {
 	BrokerEpoch image.BrokerEpoch
 	// FetchOffset is the end offset of the follower's log, and LogStartOffset is its start offset.
 	FetchOffset, LogStartOffset int64
+	// CompactedOffset is the offset below which the follower needs no tombstone and no transaction marker.
+	CompactedOffset int64
 	// LeaderLogEndOffset is the leader's log end offset at the time when the records for the response were read.
 	LeaderLogEndOffset int64
 	// At is the time at which the request arrived.

@@ -42,6 +42,7 @@ func (r Follower) fetched(e *FollowerFetched) Follower {
 		r.LastCaughtUp = later(r.LastCaughtUp, r.LastFetch.At)
 	}
 	r.LogEndOffset, r.LogStartOffset = e.FetchOffset, e.LogStartOffset
+	r.CompactedOffset = min(e.CompactedOffset, e.FetchOffset)
 	r.LastFetch = LastFetch{
 		At: e.At, BrokerEpoch: e.BrokerEpoch,
 		LeaderLogEndOffset: max(e.LeaderLogEndOffset, r.LastFetch.LeaderLogEndOffset),

@@ -139,6 +139,8 @@ type Follower struct {
 	// LogEndOffset is the offset of the follower's last fetch, and LogStartOffset is the start of its log. Both are
 	// [UnknownOffset] until the follower has fetched in this leader epoch.
 	LogEndOffset, LogStartOffset int64
+	// CompactedOffset is the progress of compaction in the follower's last fetch, or 0. See [Removal].
+	CompactedOffset int64
 	// LastCaughtUp is the last time at which the follower had all records of the leader. It is zero if there was none.
 	LastCaughtUp time.Time
 	// LastFetch describes the last fetch. It is always replaced as a whole, so that offset and broker epoch always

@@ -147,6 +147,13 @@ func (b Batch) SetLogAppendTime(ms int64) {
 	b.SetMaxTimestamp(ms)
 }
 
+// ClearTransactional turns a batch of a committed transaction into one that needs no marker, and writes the new
+// checksum.
+func (b Batch) ClearTransactional() {
+	binary.BigEndian.PutUint16(b[atAttributes:], b.attributes()&^attributeTransactional)
+	b.SealCRC()
+}
+
 // SealCRC computes the checksum of the batch and writes it into the header.
 func (b Batch) SealCRC() {
 	binary.BigEndian.PutUint32(b[atCRC:], crc32.Checksum(b[atAttributes:], castagnoli))

@@ -45,9 +45,9 @@ func (s *Server) collect(session *session, a *answer, bytesMax int) {
 }
 
 // add adds the result of a read to the response. It skips a result without records, error or divergence, if the
-// previous result was successful and had the same high watermark and log start offset.
+// previous result was successful and had the same offsets.
 func (a *answer) add(p *followed, r *FetchResult) {
-	if p.sent && !r.isUrgent() && r.HighWatermark == p.highWatermark && r.LogStartOffset == p.logStartOffset {
+	if p.sent && !r.isUrgent() && r.HighWatermark == p.highWatermark && r.LogStartOffset == p.logStartOffset && r.RemovableOffset == p.removable {
 		return
 	}
 	if p.entry == nil {
@@ -57,6 +57,7 @@ func (a *answer) add(p *followed, r *FetchResult) {
 	e := p.entry
 	e.Error, e.Records, e.Sync = r.Error, r.Records, r.Sync
 	e.HighWatermark, e.LogStartOffset, e.LogEndOffset = r.HighWatermark, r.LogStartOffset, r.LogEndOffset
+	e.RemovableOffset, p.removable = r.RemovableOffset, r.RemovableOffset
 	if d := r.Diverging; d != nil {
 		epoch, end := int32(d.Epoch), d.EndOffset
 		e.Diverging = &brokerpb.EpochEndOffset{LeaderEpoch: &epoch, EndOffset: &end}

@@ -49,6 +49,8 @@ type follow struct {
 	// inUnsent is set if the partition is in the list unsent of its fetcher.
 	inUnsent bool
 	gone     bool
+	// compacted is the progress of compaction in the last position that was sent.
+	compacted int64
 	// leaderSyncs is set if the leader's last response has demanded that all records are synced before they are reported.
 	leaderSyncs bool
 	// failure is the error of the last attempt, or nil after a success. failingSince is the time of the first failure

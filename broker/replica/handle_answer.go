@@ -92,6 +92,9 @@ func (f *fetcher) diverged(p *follow, d *brokerpb.EpochEndOffset) {
 
 // advance appends the fetched records and applies the leader's high watermark and log start offset.
 func (f *fetcher) advance(p *follow, e *brokerpb.FetchedPartition) {
+	if !f.followRemovable(p, e) {
+		return
+	}
 	if len(e.GetRecords()) > 0 {
 		err := p.Replica.AppendAsFollower(e.GetRecords(), p.LeaderEpoch)
 		if errors.Is(err, ErrBadRecords) {

@@ -71,6 +71,9 @@ func (s *Server) place(session *session, id image.PartitionID, position *brokerp
 		s.watchers[id] = append(s.watchers[id], watcher{session, p})
 		s.mu.Unlock()
 	}
+	if p.position.GetFetchOffset() == position.GetFetchOffset() {
+		p.sent = false // the follower ignores a response that has crossed this position
+	}
 	p.position, p.confirmedAt, p.unrecorded, p.awaiting = position, now, true, false
 	session.push(p)
 }

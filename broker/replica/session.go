@@ -46,6 +46,8 @@ type followed struct {
 	// a divergence.
 	sent                          bool
 	highWatermark, logStartOffset int64
+	// removable is the FetchResult.RemovableOffset that was last sent. It is sent again like the other offsets.
+	removable int64
 	// entry is the part of the current response for this partition, or nil.
 	entry *brokerpb.FetchedPartition
 	gone  bool
@@ -145,7 +147,7 @@ func (s *session) readRequest(p *followed, bytesMax int, oneBatch bool) FetchReq
 		Replica: s.replica, BrokerEpoch: s.epoch, LeaderEpoch: image.LeaderEpoch(p.position.GetCurrentLeaderEpoch()),
 		FetchOffset: p.position.GetFetchOffset(), LogStartOffset: p.position.GetLogStartOffset(),
 		LastFetchedEpoch: partition.NoLeaderEpoch, BytesMax: bytesMax, OneBatch: oneBatch,
-		Counts: p.unrecorded, At: p.confirmedAt,
+		Counts: p.unrecorded, At: p.confirmedAt, CompactedOffset: p.position.GetCompactedOffset(),
 	}
 	if p.position.LastFetchedEpoch != nil {
 		r.LastFetchedEpoch = image.LeaderEpoch(p.position.GetLastFetchedEpoch())

@@ -26,6 +26,8 @@ type FetchRequest struct {
 	LeaderEpoch image.LeaderEpoch
 	// FetchOffset is the log end offset of the follower, and LogStartOffset is its log start offset.
 	FetchOffset, LogStartOffset int64
+	// CompactedOffset is the offset below which the follower needs no tombstone and no transaction marker.
+	CompactedOffset int64
 	// LastFetchedEpoch is the leader epoch of the follower's last record, or [partition.NoLeaderEpoch].
 	LastFetchedEpoch image.LeaderEpoch
 	// BytesMax limits the size of the records. If OneBatch is set, the first batch is returned even if it is larger.
@@ -53,6 +55,8 @@ type FetchResult struct {
 	Throttled bool
 	// Sync is set if the follower must sync the records before it sends its new position (flush.messages=1).
 	Sync bool
+	// RemovableOffset is the offset below which tombstones and markers may be removed. It must be read after the records.
+	RemovableOffset int64
 }
 
 // isUrgent reports whether the result contains records, an error or a divergence, and not only new offsets.

@@ -239,7 +239,7 @@ func (f *fetcher) build(number int64, alone bool) *brokerpb.ReplicaFetchRequest 
 		if p.gone || p.status != StatusFetching || p.sent || p.awaitsSync() {
 			continue
 		}
-		p.known, p.sent, p.sentIn = true, true, number
+		p.known, p.sent, p.sentIn, p.compacted = true, true, number, p.compactionProgress()
 		r.Partitions = append(r.Partitions, p.message(cfg.PartitionBytesMax))
 	}
 	if len(f.unsent) > 0 {
@@ -264,7 +264,7 @@ func (f *fetcher) hasSession() bool {
 func (p *follow) message(bytesMax int) *brokerpb.FetchPartition {
 	m := &brokerpb.FetchPartition{
 		TopicId: p.Partition.Topic.Bytes(), Partition: p.Partition.Partition, FetchOffset: p.offset, LogStartOffset: p.logStart,
-		CurrentLeaderEpoch: int32(p.LeaderEpoch), MaxBytes: int32(bytesMax),
+		CurrentLeaderEpoch: int32(p.LeaderEpoch), MaxBytes: int32(bytesMax), CompactedOffset: p.compacted,
 	}
 	if epoch := int32(p.lastEpoch); p.lastEpoch >= 0 {
 		m.LastFetchedEpoch = &epoch

@@ -175,6 +175,8 @@ type counts struct {
 	hosted, leaders, underReplicated, underMinISR, offline int
 	// transactionAge is the age of the oldest open transaction in the partitions that this broker leads.
 	transactionAge time.Duration
+	// removalsWaiting is the number of led partitions that keep expired tombstones or markers for an absent replica.
+	removalsWaiting int
 }
 
 func (rs *Manager) count() counts {
@@ -185,6 +187,9 @@ func (rs *Manager) count() counts {
 		if st.Role == partition.RoleLeader {
 			c.leaders++
 			c.transactionAge = max(c.transactionAge, r.partitionLog.TransactionAge())
+		}
+		if len(r.removalWaitsFor(&st)) > 0 {
+			c.removalsWaiting++
 		}
 		if st.IsUnderReplicated() {
 			c.underReplicated++

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/alterpartition"
@@ -31,6 +32,10 @@ type Replica struct {
 	// since then.
 	ledSince image.LeaderEpoch
 	removed  bool
+	// removal is used while this replica is the leader of a compacted log.
+	removal partition.Removal
+	// removalWarned is set while the log has a warning about tombstones that wait for an absent replica.
+	removalWarned atomic.Bool
 }
 
 // deps contains the values and functions that all replicas share. The functions may be called from any goroutine and
@@ -49,7 +54,7 @@ type deps struct {
 	changed func(image.PartitionID)
 	// appended makes waiting fetches of followers check the partition again.
 	appended func(image.PartitionID)
-	// refresh makes a follower send its position if it has withheld it. Unlike the other functions, it may block.
+	// refresh makes a follower send its position if it was withheld or has changed. Unlike the other functions, it may block.
 	refresh func(image.PartitionID)
 	metrics *metrics
 	slog    *slog.Logger
@@ -60,6 +65,7 @@ type deps struct {
 func newReplica(id image.PartitionID, lg *log.Log, deps *deps) *Replica {
 	r := &Replica{id: id, partitionLog: lg, deps: deps, st: partition.New(), ledSince: partition.NoLeaderEpoch}
 	lg.OnSynced(r.synced)
+	lg.CoordinateRemovals(r.compactionProgressed)
 	return r
 }
 
@@ -84,6 +90,7 @@ func (r *Replica) becomeLeader(p image.Partition, minISR int, offset image.Metad
 	}
 	r.mu.Unlock()
 	r.carryOut(fx)
+	r.allowRemovals() // the assignment may have lost a replica
 	return fx, err
 }
 
@@ -114,6 +121,7 @@ func (r *Replica) remove() {
 func (r *Replica) checkLag() {
 	if r.Leads() {
 		r.stepLogged(partition.CheckLag{Now: r.deps.now()})
+		r.warnAboutRemovals()
 	}
 }
 
@@ -136,6 +144,7 @@ func (r *Replica) followerFetched(e partition.FollowerFetched) controllerpb.Erro
 	if err != nil {
 		return log.CodeOf(err)
 	}
+	r.allowRemovals()
 	return fx.Refused
 }
 

@@ -49,12 +49,14 @@ func (r *Replica) readForReplica(q replica.FetchRequest) replica.FetchResult {
 		}
 		r.throttleLeader(q.Replica, len(out.Records))
 	}
+	out.RemovableOffset = r.partitionLog.Removable()
 	if !q.Counts {
 		return out
 	}
 	code := r.followerFetched(partition.FollowerFetched{
 		Follower: q.Replica, LeaderEpoch: q.LeaderEpoch, BrokerEpoch: q.BrokerEpoch,
 		FetchOffset: q.FetchOffset, LogStartOffset: q.LogStartOffset, LeaderLogEndOffset: v.End, At: q.At,
+		CompactedOffset: q.CompactedOffset,
 	})
 	if err := codeError(code); err != nil {
 		return refuse(out, err)

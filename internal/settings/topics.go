@@ -15,7 +15,7 @@ var Topics = inScope(Topic|Cluster|File, []Setting{
 	{Name: "compression.zstd.level", Type: Int, Min: -131072, Max: 22, Default: "3",
 		Doc: "Compression level for compression.type=zstd. There are four steps: below 3, from 3, from 6, from 10."},
 	{Name: "delete.retention.ms", BrokerName: "log.cleaner.delete.retention.ms", Type: Long, Unit: "ms", Default: "86400000",
-		Doc: "Time for which a compacted topic keeps the tombstones of deleted keys, so that slow consumers read them."},
+		Doc: "Time for which a compacted topic keeps the tombstones of deleted keys, so that slow consumers read them. They also stay until every replica has compacted them."},
 	{Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: "false", Class: NoEffect,
 		Why: "there are no share groups"},
 	{Name: "file.delete.delay.ms", BrokerName: "log.segment.delete.delay.ms", Type: Long, Unit: "ms", Default: "60000",

@@ -194,8 +194,11 @@ type FetchPartition struct {
 	// Absent: the follower's log contains no leader epoch.
 	LastFetchedEpoch *int32 `protobuf:"varint,6,opt,name=last_fetched_epoch,json=lastFetchedEpoch,proto3,oneof" json:"last_fetched_epoch,omitempty"`
 	MaxBytes         int32  `protobuf:"varint,7,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The follower has compacted its log up to this offset, and needs no tombstone or transaction marker below it. Earlier
+	// releases send 0.
+	CompactedOffset int64 `protobuf:"varint,8,opt,name=compacted_offset,json=compactedOffset,proto3" json:"compacted_offset,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *FetchPartition) Reset() {
@@ -273,6 +276,13 @@ func (x *FetchPartition) GetLastFetchedEpoch() int32 {
 func (x *FetchPartition) GetMaxBytes() int32 {
 	if x != nil {
 		return x.MaxBytes
+	}
+	return 0
+}
+
+func (x *FetchPartition) GetCompactedOffset() int64 {
+	if x != nil {
+		return x.CompactedOffset
 	}
 	return 0
 }
@@ -406,9 +416,11 @@ type FetchedPartition struct {
 	Records []byte `protobuf:"bytes,8,opt,name=records,proto3" json:"records,omitempty"`
 	// The follower must sync the records before it sends its new position: the leader has flush.messages=1. The follower's
 	// own setting may be older, or come from another configuration file.
-	Sync          bool `protobuf:"varint,9,opt,name=sync,proto3" json:"sync,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Sync bool `protobuf:"varint,9,opt,name=sync,proto3" json:"sync,omitempty"`
+	// Every replica has compacted its log up to this offset, so tombstones and transaction markers below it may be removed.
+	RemovableOffset int64 `protobuf:"varint,10,opt,name=removable_offset,json=removableOffset,proto3" json:"removable_offset,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *FetchedPartition) Reset() {
@@ -502,6 +514,13 @@ func (x *FetchedPartition) GetSync() bool {
 		return x.Sync
 	}
 	return false
+}
+
+func (x *FetchedPartition) GetRemovableOffset() int64 {
+	if x != nil {
+		return x.RemovableOffset
+	}
+	return 0
 }
 
 type EpochEndOffset struct {
@@ -1408,7 +1427,7 @@ const file_broker_v1_broker_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\b \x03(\v2!.quorate.broker.v1.FetchPartitionR\n" +
 	"partitions\x12C\n" +
-	"\tforgotten\x18\t \x03(\v2%.quorate.broker.v1.ForgottenPartitionR\tforgotten\"\xaf\x02\n" +
+	"\tforgotten\x18\t \x03(\v2%.quorate.broker.v1.ForgottenPartitionR\tforgotten\"\xda\x02\n" +
 	"\x0eFetchPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12!\n" +
@@ -1416,7 +1435,8 @@ const file_broker_v1_broker_proto_rawDesc = "" +
 	"\x10log_start_offset\x18\x04 \x01(\x03R\x0elogStartOffset\x120\n" +
 	"\x14current_leader_epoch\x18\x05 \x01(\x05R\x12currentLeaderEpoch\x121\n" +
 	"\x12last_fetched_epoch\x18\x06 \x01(\x05H\x00R\x10lastFetchedEpoch\x88\x01\x01\x12\x1b\n" +
-	"\tmax_bytes\x18\a \x01(\x05R\bmaxBytesB\x15\n" +
+	"\tmax_bytes\x18\a \x01(\x05R\bmaxBytes\x12)\n" +
+	"\x10compacted_offset\x18\b \x01(\x03R\x0fcompactedOffsetB\x15\n" +
 	"\x13_last_fetched_epoch\"M\n" +
 	"\x12ForgottenPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
@@ -1427,7 +1447,7 @@ const file_broker_v1_broker_proto_rawDesc = "" +
 	"\x05error\x18\x02 \x01(\v2\x1c.quorate.controller.v1.ErrorR\x05error\x12C\n" +
 	"\n" +
 	"partitions\x18\x03 \x03(\v2#.quorate.broker.v1.FetchedPartitionR\n" +
-	"partitions\"\xe5\x02\n" +
+	"partitions\"\x90\x03\n" +
 	"\x10FetchedPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x122\n" +
@@ -1437,7 +1457,9 @@ const file_broker_v1_broker_proto_rawDesc = "" +
 	"\x0elog_end_offset\x18\x06 \x01(\x03R\flogEndOffset\x12?\n" +
 	"\tdiverging\x18\a \x01(\v2!.quorate.broker.v1.EpochEndOffsetR\tdiverging\x12\x18\n" +
 	"\arecords\x18\b \x01(\fR\arecords\x12\x12\n" +
-	"\x04sync\x18\t \x01(\bR\x04sync\"|\n" +
+	"\x04sync\x18\t \x01(\bR\x04sync\x12)\n" +
+	"\x10removable_offset\x18\n" +
+	" \x01(\x03R\x0fremovableOffset\"|\n" +
 	"\x0eEpochEndOffset\x12&\n" +
 	"\fleader_epoch\x18\x01 \x01(\x05H\x00R\vleaderEpoch\x88\x01\x01\x12\"\n" +
 	"\n" +

@@ -23,17 +23,18 @@ func TestAnswersKeepRequestOrder(t *testing.T) {
 		r.b.Partition("t", i).Hold()
 	}
 	w := r.dial()
+	draw := rand.New(rand.NewPCG(1, 1))
 	var want []int32
 	for range 100 {
-		switch rand.IntN(3) {
+		switch draw.IntN(3) {
 		case 0, 1:
-			want = append(want, w.send(produceTo(9, -1, "t", int32(rand.IntN(partitions)), batch(-1, -1, -1, "v"))))
+			want = append(want, w.send(produceTo(9, -1, "t", int32(draw.IntN(partitions)), batch(-1, -1, -1, "v"))))
 		default:
 			want = append(want, w.send(at(kmsg.NewPtrListOffsetsRequest(), 4)))
 		}
 	}
 	var releases sync.WaitGroup
-	for _, i := range rand.Perm(partitions) {
+	for _, i := range draw.Perm(partitions) {
 		releases.Go(r.b.Partition("t", int32(i)).Release)
 	}
 	for i, id := range want {

@@ -27,6 +27,7 @@ import (
 // Invalid bytes, oversized lengths and slow senders on every listener, while real clients are served. The bad
 // connections are closed and counted, and the memory of every process stays within its limit.
 func TestBadBytesOnEveryListener(t *testing.T) {
+	t.Parallel()
 	c := cluster.Start(t, cluster.Options{Controllers: 3, Brokers: 3})
 	c.Must(t, "topic", "create", "orders", "--partitions", "3", "--replication-factor", "3")
 	w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 1, Plain: 1})

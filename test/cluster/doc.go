@@ -29,5 +29,5 @@
 // # Goroutines
 //
 // [Writers.Stop] stops the goroutines of the writers. Several goroutines may use a Cluster. Tests that wait for
-// conditions call t.Parallel, and four of them run at the same time. Tests that measure time or memory run alone.
+// conditions call t.Parallel, and four of them run at the same time. Tests that depend on exact timing run alone.
 package cluster

@@ -60,6 +60,7 @@ func (d *smallDisk) free() {
 // The disk is full when a controller is formatted, and later when it starts. Both are refused and change nothing, and
 // both succeed when there is free space.
 func TestFullDiskAtStart(t *testing.T) {
+	t.Parallel()
 	s := cluster.NewSolo(t)
 	mount := filepath.Dir(s.DataDir)
 	disk := mountSmallDisk(t, mount, 4)
@@ -85,6 +86,7 @@ func TestFullDiskAtStart(t *testing.T) {
 // A broker is killed, its disk is filled completely, and the broker starts again. A topic is deleted in the meantime.
 // The broker accepts records again when there is free space.
 func TestBrokerStartsOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	c := cluster.Start(t, cluster.Options{Controllers: 1, Brokers: 1})
 	const id = 1
 	broker := c.Node(t, id)

@@ -14,6 +14,13 @@ import (
 // Otherwise the tests check only what is true on every machine, and log the rest.
 var acceptance = os.Getenv("QUORATE_ACCEPTANCE") != ""
 
+// parallelUnlessTimed lets a test run beside others, unless its limits on elapsed time are checked.
+func parallelUnlessTimed(t *testing.T) {
+	if !acceptance {
+		t.Parallel()
+	}
+}
+
 func observe(short, full time.Duration) time.Duration {
 	if acceptance {
 		return full
@@ -24,6 +31,7 @@ func observe(short, full time.Duration) time.Duration {
 // A partition leader crashes. No acknowledged record is lost, another replica becomes leader, and the crashed broker
 // joins the ISR again automatically.
 func TestKillPartitionLeader(t *testing.T) {
+	parallelUnlessTimed(t)
 	c := cluster.Start(t, cluster.Options{Set: []string{"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500"}})
 	c.Must(t, "topic", "create", "orders", "--partitions", "3", "--replication-factor", "3")
 	w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 2, Plain: 1})
@@ -54,8 +62,10 @@ func TestKillPartitionLeader(t *testing.T) {
 // The active controller crashes or is paused, or the standby that forwards metadata to the partition leader is paused.
 // The longest gap between acknowledgements is at most 500 ms, or twice the usual one.
 func TestActiveControllerDiesOrPauses(t *testing.T) {
+	parallelUnlessTimed(t)
 	for _, how := range []string{"kill", "pause", "pause-standby"} {
 		t.Run(how, func(t *testing.T) {
+			parallelUnlessTimed(t)
 			c := cluster.Start(t, cluster.Options{})
 			c.Must(t, "topic", "create", "orders", "--partitions", "3", "--replication-factor", "3")
 			w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 2, Plain: 1})
@@ -148,6 +158,7 @@ func TestPausedFollowerLeavesByLagAndReturns(t *testing.T) {
 
 // A follower that is paused for longer than its session is fenced.
 func TestPausedFollowerIsFenced(t *testing.T) {
+	parallelUnlessTimed(t)
 	c := cluster.Start(t, cluster.Options{Set: []string{"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500"}})
 	c.Must(t, "topic", "create", "orders", "--partitions", "1", "--replication-factor", "3")
 	w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 1})

@@ -94,8 +94,7 @@ var brokerLanes = [][]killPoint{
 	},
 }
 
-// snapshotPoints contains one point for each of the three controllers, because a controller takes a snapshot only every
-// 15 to 30 seconds.
+// snapshotPoints contains one point for each of the three controllers, which wait for their snapshots at the same time.
 var snapshotPoints = []killPoint{
 	{"raftnode/snapshot begins", byTraffic},
 	{"raftnode/snapshot close begins", byTraffic},
@@ -229,6 +228,7 @@ func killDev(t *testing.T, dir, point string) {
 // A format that is killed at any point leaves a directory that is either formatted or can be formatted. The next format
 // removes all temporary files.
 func TestKillFormatAtEveryPoint(t *testing.T) {
+	t.Parallel()
 	for _, point := range formatPoints {
 		t.Run(strings.ReplaceAll(point, "/", " "), func(t *testing.T) {
 			s := cluster.NewSolo(t)

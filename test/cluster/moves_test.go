@@ -44,9 +44,7 @@ type movesOf struct {
 // A plan moves a hundred partitions while producers run and the active controller is killed twice. Then half of another
 // plan is cancelled.
 func TestMovesSurviveTheActiveController(t *testing.T) {
-	if !acceptance {
-		t.Parallel()
-	}
+	parallelUnlessTimed(t)
 	cluster.Build(t)
 	began := time.Now()
 	c := cluster.Start(t, cluster.Options{Brokers: 4, Set: []string{"broker.session.timeout.ms=5000", "broker.heartbeat.interval.ms=500"}})

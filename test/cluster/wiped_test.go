@@ -33,9 +33,7 @@ type elected struct {
 // without an unclean election. An unclean election reports what may be lost and restores the older data. There are two
 // cases: the directory is formatted again with the same node id, or emptied except for meta.properties.
 func TestWipedLeader(t *testing.T) {
-	if !acceptance {
-		t.Parallel()
-	}
+	parallelUnlessTimed(t)
 	cluster.Build(t)
 	began := time.Now()
 	c := cluster.Start(t, cluster.Options{Set: []string{"broker.session.timeout.ms=5000", "broker.heartbeat.interval.ms=500"}})

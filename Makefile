@@ -3,8 +3,10 @@ SHELL := /bin/bash
 TOOL  := go tool -modfile=.ci/tools/go.mod
 GOBIN := $(shell go env GOROOT)/bin
 
-# Packages with tests that start processes.
-PROCESS_PACKAGES := /test/cluster$$|/test/chaos$$
+# All targets compile in the same way, so that they share the build cache. Only the race detector needs another way.
+export CGO_ENABLED := 0
+export GOFLAGS := $(shell go env GOFLAGS) -trimpath
+
 ROUNDS ?= 20
 KILLS  ?= 200
 SEED   ?=
@@ -18,27 +20,31 @@ WORLDS ?=
 BUG    ?=
 
 .DEFAULT_GOAL := help
-.PHONY: help build test-unit test-process test-clients screenshots test lint proto proto-check compat upgrade rewrite bench acceptance chaos sim sim-bugs model counts fuzz clean
+.PHONY: help build test-short test-unit test-process test-clients screenshots test lint proto proto-check compat upgrade rewrite bench acceptance chaos sim sim-bugs model counts fuzz clean
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build bin/quorate, statically linked
-	CGO_ENABLED=0 go build -trimpath -o bin/quorate ./cmd/quorate
+	go build -o bin/quorate ./cmd/quorate
+
+test: ## run all tests; PACKAGES='./fsm/...' selects some
+	@.ci/test all
+
+test-short: ## run the quick tests, without processes and the race detector
+	@.ci/test short
 
 test-unit: ## run the tests that start no process, with the race detector
-	@.ci/test-unit '$(PROCESS_PACKAGES)'
+	@.ci/test unit
 
 test-process: ## run the tests that start processes, without the race detector
-	@.ci/test-process
+	@.ci/test process
 
 test-clients: ## run client libraries against a cluster; KAFKA=HOST:PORT,... selects another one
-	cd test/clients && CGO_ENABLED=0 go test -count 1 -timeout 5m ./...
+	@.ci/test clients
 
 screenshots: ## write docs/console-*.png; needs Chromium, and TMPDIR on a disk that is not almost full
-	cd test/clients && SCREENSHOTS=1 CGO_ENABLED=0 go test -count 1 -timeout 5m -run TestConsole .
-
-test: test-unit test-process test-clients ## run all tests
+	cd test/clients && SCREENSHOTS=1 go test -count 1 -timeout 5m -run TestConsole .
 
 lint: ## run gofmt, go vet, staticcheck and buf lint
 	@out=$$($(GOBIN)/gofmt -l . ); if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
@@ -67,7 +73,7 @@ bench: ## run the benchmarks; prints medians of COUNT=7 runs
 	@.ci/bench $(COUNT)
 
 acceptance: ## run the failover tests and check their time limits; needs an idle machine
-	QUORATE_ACCEPTANCE=1 CGO_ENABLED=0 go test -count=1 -v -timeout 30m -run 'TestKillPartitionLeader|TestActiveController|TestPausedFollower|TestAllDie|TestMovesSurvive|TestWipedLeader' ./test/cluster
+	QUORATE_ACCEPTANCE=1 go test -count=1 -v -timeout 30m -run 'TestKillPartitionLeader|TestActiveController|TestPausedFollower|TestAllDie|TestMovesSurvive|TestWipedLeader' ./test/cluster
 
 chaos: ## inject random faults into real clusters: ROUNDS=20 KILLS=200 SEED= FAULTS='kill cut' SECURE=1
 	@.ci/chaos '$(ROUNDS)' '$(KILLS)' '$(SEED)' '$(FAULTS)' '$(SECURE)'

@@ -121,6 +121,13 @@ var Figures = []Figure{
 	{What: "the same with 16 clients", Unit: "/s", Name: "Transactions/16", Reference: "idempotent, 16 clients"},
 	{What: "1,000 SCRAM logins over TLS at once: slowest heartbeat of a group member", Unit: "ms", Name: "LoginStorm",
 		Reference: "the same without logins", AtMost: 100},
+	{What: "produce 1 KiB records with flush.messages=1, 12 partitions, 16 producers, one record at a time", Unit: "/s", Name: "FlushedProduce",
+		Reference: "without flush.messages"},
+	{What: "the same, 240 records at a time", Unit: "/s", Name: "FlushedProduce", Metric: "batched-", Reference: "without flush.messages"},
+	{What: "flush.messages=1 beside Kafka, one record at a time", Unit: "/s", Name: "FlushedProduceBesideKafka",
+		Reference: "Kafka with the same setting", RatioAtLeast: 2},
+	{What: "the same, 240 records at a time", Unit: "/s", Name: "FlushedProduceBesideKafka", Metric: "batched-",
+		Reference: "Kafka with the same setting", RatioAtLeast: 2},
 	{What: "produce one 1 KiB record alone, acks=all RF 3", Unit: "ms", Name: "ProduceOne", Reference: "acks=1 RF 1, same client"},
 }
 

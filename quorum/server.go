@@ -116,6 +116,12 @@ func (s *brokerServer) ReportDeletions(ctx context.Context, r *controllerpb.Repo
 	return response, nil
 }
 
+// ReportLogEnds implements BrokerApi.
+func (s *brokerServer) ReportLogEnds(ctx context.Context, r *controllerpb.ReportLogEndsRequest) (*controllerpb.ReportLogEndsResponse, error) {
+	response, _, err := ask(ctx, s.n, brokerCause(ctx, "ReportLogEnds", r.GetBrokerId()), r, controller.ReportLogEnds, nil)
+	return response, err
+}
+
 // CreateTopics implements OperatorApi.
 func (s *operatorServer) CreateTopics(ctx context.Context, r *controllerpb.CreateTopicsRequest) (*controllerpb.CreateTopicsResponse, error) {
 	cause := operatorCause(ctx, "CreateTopics", r.GetRequestId())

@@ -96,6 +96,16 @@ func (s *operatorServer) ConfirmLineage(ctx context.Context, r *controllerpb.Con
 	return response, nil
 }
 
+// ConfirmLosses implements OperatorApi.
+func (s *operatorServer) ConfirmLosses(ctx context.Context, r *controllerpb.ConfirmLossesRequest) (*controllerpb.ConfirmLossesResponse, error) {
+	response, im, err := ask(ctx, s.n, operatorCause(ctx, "ConfirmLosses", r.GetRequestId()), r, controller.ConfirmLosses, eventloop.EveryPartition)
+	if err != nil {
+		return nil, err
+	}
+	response.MetadataOffset, response.UnfencedBrokers = int64(im.Offset()), controller.UnfencedBrokers(im)
+	return response, nil
+}
+
 // UnregisterBroker implements OperatorApi.
 func (s *operatorServer) UnregisterBroker(ctx context.Context, r *controllerpb.UnregisterBrokerRequest) (*controllerpb.UnregisterBrokerResponse, error) {
 	cause := operatorCause(ctx, "UnregisterBroker", r.GetRequestId())

@@ -68,6 +68,9 @@ type Broker struct {
 	PreviousEpoch BrokerEpoch
 	// LostReplicas is the number of replicas that the broker reported as lost when it registered.
 	LostReplicas int32
+	// ForeignLogs is set from the registration with a replaced or old data directory until the broker is unfenced. The
+	// logs in such a directory never win an unclean recovery.
+	ForeignLogs bool
 	// StateSinceMs is the time at which the broker's current state began, in milliseconds since the Unix epoch. It
 	// comes from the active controller's clock.
 	StateSinceMs int64

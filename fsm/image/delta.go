@@ -157,6 +157,10 @@ func (d *Delta) replay(r *metadatapb.Record) error {
 		return d.beginLineage(k.Lineage)
 	case *metadatapb.Record_LineageConfirmed:
 		return d.confirmLineage(k.LineageConfirmed)
+	case *metadatapb.Record_Loss:
+		return d.addLoss(k.Loss)
+	case *metadatapb.Record_LossesConfirmed:
+		return d.confirmLosses(k.LossesConfirmed)
 	case *metadatapb.Record_Acl:
 		return d.addACL(k.Acl)
 	case *metadatapb.Record_RemoveAcl:

@@ -43,7 +43,7 @@ func (d *Delta) brokerOf(r *metadatapb.RegisterBroker) (*Broker, error) {
 		Epoch: BrokerEpoch(r.BrokerEpoch), RegistrationOffset: MetadataOffset(r.RegistrationOffset),
 		Fenced: r.Fenced, InControlledShutdown: r.InControlledShutdown,
 		ControlledShutdownOffset: NoOffset, StopKind: r.StopKind, PreviousEpoch: NoBrokerEpoch,
-		LostReplicas: r.LostReplicas, StateSinceMs: r.StateSinceMs,
+		LostReplicas: r.LostReplicas, StateSinceMs: r.StateSinceMs, ForeignLogs: r.ForeignLogs,
 	}
 	if b.RegistrationOffset == 0 && !d.snapshot {
 		b.RegistrationOffset = d.offset
@@ -119,6 +119,7 @@ func (d *Delta) changeBroker(r *metadatapb.BrokerRegistrationChange) error {
 	b := *old
 	if r.Fenced != nil {
 		b.Fenced = *r.Fenced
+		b.ForeignLogs = b.ForeignLogs && b.Fenced
 	}
 	if r.InControlledShutdown != nil && !b.InControlledShutdown {
 		b.InControlledShutdown = true

@@ -59,6 +59,7 @@ func (d *Delta) removeTopic(r *metadatapb.RemoveTopic) error {
 		d.ordinals.release(d.gen, x.start, uint32(x.n))
 	}
 	d.partitionCount -= int(e.count)
+	d.removeLossesOf(e.id)
 	d.removeTopicEntry(e)
 	d.removeConfigs(metadatapb.ResourceType_RESOURCE_TYPE_TOPIC, e.name)
 	if len(left.Replicas) > 0 {

@@ -33,6 +33,7 @@ const (
 	kindClusterSecret
 	kindQuota
 	kindDamage
+	kindLoss
 )
 
 // Fingerprint returns a 64-bit hash of the image without its offset and chain. Two images with equal fingerprints have
@@ -141,6 +142,9 @@ func hashBroker(b *Broker) uint64 {
 	}
 	h = h.flag(b.Fenced).flag(b.InControlledShutdown).word(uint64(b.ControlledShutdownOffset))
 	h = h.word(uint64(b.StopKind)).word(uint64(b.PreviousEpoch)).word(uint64(b.LostReplicas))
+	if b.ForeignLogs {
+		h = h.flag(true)
+	}
 	return h.word(uint64(b.StateSinceMs)).sum()
 }
 

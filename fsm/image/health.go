@@ -33,6 +33,15 @@ func (im *Image) Unhealthy(topic string, p Partition) string {
 // leaderWanted returns the explanation for a partition without a leader: which replicas could become the leader, and
 // the state of the first one.
 func (im *Image) leaderWanted(p Partition) string {
+	if im.NeedsLogEnds(p) {
+		switch awaited := im.AwaitedBrokers(p); {
+		case !im.RecoversItself(p):
+			return "the last in-sync replica has lost its log, only an unclean election can choose another one"
+		case len(awaited) > 0:
+			return "the recovery waits for the logs of brokers " + FormatReplicas(awaited)
+		}
+		return "the recovery compares the logs"
+	}
 	list, name := p.ISR, "ISR"
 	if len(list) == 0 {
 		list, name = p.ELR, "ELR"

@@ -55,6 +55,8 @@ type state struct {
 	clusterSecret secret.Secret
 	quotas        tree[QuotaID, float64]
 
+	losses tree[lossKey, *Loss]
+
 	nextProducerID int64
 	lineage        Lineage
 
@@ -82,6 +84,7 @@ func newState() state {
 		features:           tree[string, int32]{compare: strings.Compare},
 		credentials:        tree[credentialKey, *ScramCredential]{compare: credentialKey.compare},
 		quotas:             tree[QuotaID, float64]{compare: QuotaID.compare},
+		losses:             tree[lossKey, *Loss]{compare: lossKey.compare},
 		indexes:            indexes{brokers: tree[BrokerID, *brokerIndex]{compare: cmp.Compare[BrokerID]}},
 	}
 }

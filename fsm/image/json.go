@@ -63,6 +63,7 @@ func (im *Image) WriteJSON(w io.Writer) error {
 		j.item().pending(p)
 	}
 	j.close(']')
+	im.writeLosses(j)
 	if im.Feature(FeatureMetadataVersion) >= SecurityMetadataVersion {
 		im.writeSecurity(j)
 	}
@@ -199,6 +200,9 @@ func (j *jsonWriter) broker(b *Broker) {
 	j.text(`,"rack":`).optional(b.Rack)
 	j.text(`,"stopKind":`).string(strings.TrimPrefix(b.StopKind.String(), "STOP_KIND_")).text(`,"previousEpoch":`).int(int64(b.PreviousEpoch))
 	j.text(`,"lostReplicas":`).int(int64(b.LostReplicas)).text(`,"stateSinceMs":`).int(b.StateSinceMs)
+	if b.ForeignLogs {
+		j.text(`,"foreignLogs":true`)
+	}
 	j.node(b.Listeners, b.Features).text(`}`)
 }
 

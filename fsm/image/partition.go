@@ -13,7 +13,8 @@ type Partition struct {
 	// ISR contains the in-sync replicas, in the order in which the last record listed them.
 	ISR []BrokerID
 	// ELR contains the eligible leader replicas. LastKnownELR contains the last known leader while the partition has no
-	// ISR and no leader (KIP-966).
+	// ISR and no leader (KIP-966). If [Image.ComparesLogs] is true, the replicas follow that have left the ISR or the ELR
+	// after a crash of their machine. They stay until the ISR has min.insync.replicas members again.
 	ELR, LastKnownELR []BrokerID
 	// AddingReplicas and RemovingReplicas contain the replicas that a reassignment adds and removes. A reassignment is
 	// in progress if one of them is not empty (KIP-455).

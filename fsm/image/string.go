@@ -15,6 +15,9 @@ func (b Broker) String() string {
 	if b.InControlledShutdown {
 		fmt.Fprintf(&s, " controlled-shutdown=%d", b.ControlledShutdownOffset)
 	}
+	if b.ForeignLogs {
+		s.WriteString(" foreign-logs")
+	}
 	if b.Rack != nil {
 		fmt.Fprintf(&s, " rack=%s", *b.Rack)
 	}
@@ -83,6 +86,9 @@ func (im *Image) String() string {
 	}
 	if im.nextProducerID > 0 {
 		fmt.Fprintf(&s, "next-producer-id %d\n", im.nextProducerID)
+	}
+	for l := range im.Losses() {
+		fmt.Fprintf(&s, "loss %v %v le=%d\n", l.Partition, l, l.LeaderEpoch)
 	}
 	for p := range im.PendingDeletions() {
 		fmt.Fprintln(&s, p)

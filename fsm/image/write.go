@@ -9,7 +9,7 @@ import (
 
 // Records returns the records from which the image can be built again, for example for a snapshot. Replaying them into
 // the Delta of [Load] gives an equal image. Their order is fixed: features, lineage, brokers, controllers, removed
-// controllers, topics by name with their partitions, configs, producer ids, pending deletions, damage, ACLs, quotas
+// controllers, topics by name with their partitions, configs, producer ids, losses, pending deletions, damage, ACLs, quotas
 // and credentials. Each record is newly allocated. The records contain secret fields.
 func (im *Image) Records() iter.Seq[*metadatapb.Record] {
 	return func(yield func(*metadatapb.Record) bool) {
@@ -73,6 +73,11 @@ func (im *Image) otherRecords(yield func(*metadatapb.Record) bool) bool {
 	if im.nextProducerID > 0 {
 		r := &metadatapb.ProducerIds{BrokerId: int32(NoBroker), BrokerEpoch: int64(NoBrokerEpoch), NextProducerId: im.nextProducerID}
 		if !yield(&metadatapb.Record{Kind: &metadatapb.Record_ProducerIds{ProducerIds: r}}) {
+			return false
+		}
+	}
+	for l := range im.Losses() {
+		if !yield(&metadatapb.Record{Kind: &metadatapb.Record_Loss{Loss: l.Record()}}) {
 			return false
 		}
 	}
@@ -166,7 +171,7 @@ func (p *Partition) fill(m *metadatapb.Partition) {
 // RecordCount returns the number of records that [Image.Records] returns.
 func (im *Image) RecordCount() int {
 	n := im.features.n + im.brokers.n + im.controllers.n + im.removedControllers.n + im.TopicCount() + im.partitionCount + im.configs.n + im.pending.n
-	n += len(im.lineage.records()) + im.acls.Len() + im.quotas.n + im.credentials.n + im.damage.n
+	n += len(im.lineage.records()) + im.acls.Len() + im.quotas.n + im.credentials.n + im.damage.n + im.losses.n
 	if !im.clusterSecret.IsZero() {
 		n++
 	}
@@ -183,6 +188,7 @@ func (b *Broker) Record() *metadatapb.RegisterBroker {
 		DirectoryId: b.DirectoryID.Bytes(), Listeners: listenerRecords(b.Listeners), Features: featureRecords(b.Features),
 		Fenced: b.Fenced, InControlledShutdown: b.InControlledShutdown, StopKind: b.StopKind,
 		LostReplicas: b.LostReplicas, RegistrationOffset: int64(b.RegistrationOffset), StateSinceMs: b.StateSinceMs,
+		ForeignLogs: b.ForeignLogs,
 	}
 	if b.Rack != nil {
 		rack := *b.Rack

@@ -36,7 +36,7 @@ func (s *Server) DescribeFeatures(ctx context.Context, r *controllerpb.DescribeF
 	}
 	for _, n := range nodes {
 		for _, f := range n.features {
-			if f.Max > 0 {
+			if f.Max > 0 && f.Name != image.ReportsLogEnds {
 				names[f.Name] = true
 			}
 		}

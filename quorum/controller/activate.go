@@ -50,7 +50,7 @@ func Activate(v View) (Decision[Done], error) {
 func (e *elector) trimELRs(reason metadatapb.ChangeReason) []*metadatapb.Record {
 	var records []*metadatapb.Record
 	for id, p := range e.im.WithELR() {
-		if len(p.ELR) == 0 || p.Leader == image.NoBroker {
+		if p.Leader == image.NoBroker {
 			continue
 		}
 		c := e.changePartition(id, p, reason)

@@ -301,7 +301,7 @@ func ApplyConfigs(v View, affected AffectedTopics) (Decision[Done], error) {
 			continue
 		}
 		for i, p := range t.Partitions() {
-			if len(p.ELR) > 0 || p.Leader == image.NoBroker {
+			if len(p.ELR)+len(p.LastKnownELR) > 0 || p.Leader == image.NoBroker {
 				look(image.PartitionID{Topic: t.ID(), Partition: i}, p)
 			}
 		}

@@ -78,6 +78,9 @@ func BrokerHeartbeat(v View, req *controllerpb.BrokerHeartbeatRequest) (Decision
 	}
 	offset := offsetOf(v.Image, req.GetLineage(), req.GetMetadataOffset())
 	liveness := v.Liveness.HeartbeatReceived(b.ID, v.Now, offset, image.Chain(req.GetChain()))
+	if v.Image.LeaderlessCount() == 0 {
+		liveness = liveness.withoutLogEnds(b.ID)
+	}
 	current, next := stateOf(b), nextState(v, b, req)
 	if next != current {
 		d.Records = transition(v, b, current, next, req)

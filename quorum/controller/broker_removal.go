@@ -140,6 +140,10 @@ func (d *brokerRemoval) change(id image.PartitionID, p image.Partition) *metadat
 func (e *elector) electLeaders(leaderless iter.Seq2[image.PartitionID, image.Partition], reason metadatapb.ChangeReason) []*metadatapb.Record {
 	var records []*metadatapb.Record
 	for id, p := range leaderless {
+		if recovery := e.recover(id, p); recovery != nil {
+			records = append(records, recovery...)
+			continue
+		}
 		c := e.changePartition(id, p, reason)
 		if record, after := c.build(); record != nil && after.Leader != image.NoBroker {
 			records = append(records, record)

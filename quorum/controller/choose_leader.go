@@ -40,6 +40,10 @@ const (
 type elector struct {
 	im       *image.Image
 	defaults Defaults
+	liveness Liveness
+	nowMs    int64
+	// losses contains all losses of the partitions to which this decision has added one.
+	losses map[image.PartitionID][]image.Loss
 	// elr is set if eligible leader replicas are enabled (KIP-966).
 	elr bool
 	// known caches the eligibility of brokers. It includes the changes that this decision makes.
@@ -64,7 +68,7 @@ type topicRules struct {
 
 func newElector(v View) *elector {
 	return &elector{
-		im: v.Image, defaults: v.Defaults, elr: v.Image.Feature(image.FeatureEligibleLeaderReplicas) > 0,
+		im: v.Image, defaults: v.Defaults, liveness: v.Liveness, nowMs: v.nowMs(), elr: v.Image.Feature(image.FeatureEligibleLeaderReplicas) > 0,
 		known: make(map[image.BrokerID]eligibility), grades: []eligibility{eligible},
 	}
 }
@@ -135,7 +139,8 @@ func (e *elector) mode(id image.TopicID) electionMode {
 //     only if no whole one can lead.
 //  2. The last known leader, if ISR and ELR are empty and this replica can lead (KIP-966, KAFKA-19522). This counts as
 //     an unclean election, because the replica may have lost unsynced records when its machine crashed. But no other
-//     replica is known to have more records. A replica that has lost its whole log is not a last known leader.
+//     replica is known to have more records. A replica that has lost its whole log is not a last known leader. If the
+//     brokers report their logs, [elector.recover] replaces this attempt, unless any replica may be elected anyway.
 //  3. With electUnclean: the first replica that can lead.
 //
 // A broker that will soon be fenced is chosen only in a clean election, and only if no other replica can lead.
@@ -182,8 +187,11 @@ func (c *partitionChange) electClean(grade eligibility, whole bool) image.Broker
 
 func (c *partitionChange) lastKnownLeader() image.BrokerID {
 	known := c.old.LastKnownELR
-	if !c.elector.elr || len(c.isr) != 0 || len(c.elr) != 0 || len(known) != 1 ||
+	if !c.elector.elr || len(c.isr) != 0 || len(c.elr) != 0 || len(known) == 0 ||
 		known[0] == c.lost || !image.Contains(c.replicas, known[0]) {
+		return image.NoBroker
+	}
+	if (c.mode != electUnclean || c.candidate != image.NoBroker) && c.elector.im.ComparesLogs(c.old) {
 		return image.NoBroker
 	}
 	return known[0]

@@ -14,7 +14,7 @@ import (
 //	ELECTION_NOT_NEEDED               preferred: the first replica leads; unclean: there is a leader
 //	PREFERRED_LEADER_NOT_AVAILABLE    preferred: the first replica cannot lead, and no other replica was elected
 //	ELIGIBLE_LEADERS_NOT_AVAILABLE    unclean: no replica can lead, or the named candidate cannot, or the topic is
-//	                                  internal
+//	                                  internal and metadata.version is below level 3
 //
 // Errors for the whole request:
 //
@@ -23,6 +23,9 @@ import (
 //
 // If the first replica cannot lead and the partition has no leader, a preferred election chooses another replica from
 // the ISR or the ELR. A request for all partitions returns only those that changed (KAFKA-13162).
+//
+// An unclean election without a named candidate chooses the most complete of the logs that brokers have reported (see
+// [ReportLogEnds]). If these logs show a loss, a Loss record precedes the election.
 func ElectLeaders(v View, req *controllerpb.ElectLeadersRequest) (Decision[*controllerpb.ElectLeadersResponse], error) {
 	d := Decision[*controllerpb.ElectLeadersResponse]{Response: &controllerpb.ElectLeadersResponse{}}
 	switch t := req.GetType(); {
@@ -50,6 +53,7 @@ func ElectLeaders(v View, req *controllerpb.ElectLeadersRequest) (Decision[*cont
 			var after image.Partition
 			record, after, err = e.electByRequest(req.GetType(), id, p, t.Candidate)
 			if record != nil {
+				records = append(records, e.lostBy(id, p, after)...)
 				leader := int32(after.Leader)
 				result.Leader = &leader
 				result.RecordsMayBeLost = !image.Contains(p.ISR, after.Leader) && !image.Contains(p.ELR, after.Leader)
@@ -132,12 +136,12 @@ func (e *elector) electByRequest(kind controllerpb.ElectionType, id image.Partit
 	if p.Leader != image.NoBroker {
 		return nil, p, controllerpb.NewError(codeElectionNotNeeded, "broker %v leads: an unclean election is for a partition without a leader; a preferred election or a reassignment moves a leader", p.Leader)
 	}
-	if topic := e.rulesOf(id.Topic).name; image.IsInternalTopic(topic) {
-		return nil, p, controllerpb.NewError(codeEligibleLeadersNotAvailable, "topic %s is internal and never elects a leader uncleanly, because committed offsets or transactions could be lost: start one of the brokers %s; if they have lost their data, delete the topic",
-			topic, image.FormatReplicas(p.Replicas))
+	if topic := e.rulesOf(id.Topic).name; image.IsInternalTopic(topic) && e.im.Feature(image.FeatureMetadataVersion) < image.DurabilityMetadataVersion {
+		return nil, p, controllerpb.NewError(codeEligibleLeadersNotAvailable, "topic %s is internal, and an unclean election in it needs level %d of metadata.version: start one of the brokers %s, or upgrade the feature",
+			topic, image.DurabilityMetadataVersion, image.FormatReplicas(p.Replicas))
 	}
 	c := e.changePartition(id, p, metadatapb.ChangeReason_CHANGE_REASON_UNCLEAN_ELECTION)
-	c.mode = electUnclean
+	c.mode, c.candidate = electUnclean, e.bestAvailable(id, p)
 	if candidate != nil {
 		c.candidate = image.BrokerID(*candidate)
 	}

@@ -78,7 +78,7 @@ func knownFeatures(im *image.Image) []string {
 		names = append(names, name)
 	}
 	slices.Sort(names)
-	return slices.Compact(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == image.ReportsLogEnds })
 }
 
 // checkSupport returns an error if a node does not support the requested feature level. The error lists which nodes
@@ -162,7 +162,7 @@ func CheckLevels(im *image.Image, records []*metadatapb.Record) error {
 			return refusedBy(levelNeeded(image.FeatureMetadataVersion, first, version))
 		case version < image.SecurityMetadataVersion && needsSecurityVersion(r):
 			return refusedBy(levelNeeded(image.FeatureMetadataVersion, image.SecurityMetadataVersion, version))
-		case version < image.DurabilityMetadataVersion && r.GetReplicaDamage() != nil:
+		case version < image.DurabilityMetadataVersion && (r.GetReplicaDamage() != nil || needsRecovery(r)):
 			return refusedBy(levelNeeded(image.FeatureMetadataVersion, image.DurabilityMetadataVersion, version))
 		case elr < first && namesELR(r):
 			return refusedBy(levelNeeded(image.FeatureEligibleLeaderReplicas, first, elr))
@@ -181,6 +181,12 @@ func refusedBy(err *controllerpb.Error) error { return &controllerpb.RefusedErro
 func levelNeeded(name string, needed, finalized int32) *controllerpb.Error {
 	return controllerpb.NewError(codeUnsupportedVersion,
 		"the change needs level %d of feature %s, which is finalized at level %d: upgrade the feature first", needed, name, finalized)
+}
+
+// needsRecovery reports whether only releases with the unclean recovery can read a record.
+func needsRecovery(r *metadatapb.Record) bool {
+	return r.GetLoss() != nil || r.GetLossesConfirmed() != nil || r.GetRegisterBroker().GetForeignLogs() ||
+		r.GetPartitionChange().GetReason() == metadatapb.ChangeReason_CHANGE_REASON_UNCLEAN_RECOVERY
 }
 
 func namesELR(r *metadatapb.Record) bool {

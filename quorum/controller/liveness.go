@@ -27,6 +27,9 @@ type BrokerHeartbeatState struct {
 	// UnfencedSince is the time at which this controller unfenced the broker. If the broker was already unfenced, it is
 	// the time at which this controller became active.
 	UnfencedSince time.Time
+
+	// logEnds is nil if the broker has reported no log ends since its registration.
+	logEnds *logEnds
 }
 
 // Liveness contains the session of each broker: its last heartbeat, and what this heartbeat contained. The metadata log

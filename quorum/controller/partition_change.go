@@ -21,6 +21,7 @@ import (
 //  5. Clear the ELR after an unclean election, or if eligible leader replicas are disabled.
 //  6. Keep the last member of the ISR if eligible leader replicas are disabled, unless this member has lost its log.
 //  7. When the ISR becomes empty, store the last leader in the last known ELR. Remove it at the next election.
+//     See [partitionChange.formerMembers] for the other replicas in this list.
 //
 // If nothing changes, build returns no record. Each record increases the partition epoch by one. A record that sets the
 // leader, or sets that there is none, also increases the leader epoch by one.
@@ -116,6 +117,10 @@ func (c *partitionChange) updateELR() {
 // instead.
 func (c *partitionChange) lastKnownELR(leader image.BrokerID) []image.BrokerID {
 	known := c.old.LastKnownELR
+	if c.old.Leader != image.NoBroker {
+		known = nil
+	}
+	known = known[:min(1, len(known))]
 	switch {
 	case !c.elector.elr:
 		known = nil
@@ -132,10 +137,28 @@ func (c *partitionChange) lastKnownELR(leader image.BrokerID) []image.BrokerID {
 	return known
 }
 
+// formerMembers adds to the last known ELR the replicas that have left the ISR or the ELR because they may have lost
+// unsynced records. Before that, they had all committed records. This stays true while the ISR is smaller than
+// min.insync.replicas, because the high watermark does not move. last contains the last leader, or is empty.
+//
+// If the last leader has lost its log, the list stays empty. The unclean recovery then elects no leader.
+func (c *partitionChange) formerMembers(last []image.BrokerID, unclean bool) []image.BrokerID {
+	members := c.old.LastKnownELR
+	if image.Contains(c.old.ISR, c.crashed) || image.Contains(c.old.ELR, c.crashed) {
+		members = image.With(members, c.crashed)
+	}
+	if len(members) == 0 || unclean || !c.elector.elr || len(c.isr) >= c.minInsyncReplicas() ||
+		len(c.isr) == 0 && len(last) == 0 || !c.elector.im.ComparesLogs(c.old) {
+		return last
+	}
+	members = image.Without(image.Without(image.Without(members, c.lost), c.isr...), c.elr...)
+	return image.With(last, image.Intersect(members, c.replicas)...)
+}
+
 func (c *partitionChange) after(leader image.BrokerID, unclean bool) image.Partition {
 	after := c.old
 	after.Replicas, after.ISR, after.ELR = c.replicas, c.isr, c.elr
-	after.LastKnownELR = c.lastKnownELR(leader)
+	after.LastKnownELR = c.formerMembers(c.lastKnownELR(leader), unclean)
 	after.AddingReplicas, after.RemovingReplicas, after.OriginalReplicas = c.adding, c.removing, c.original
 	after.Leader, after.Recovering = leader, c.recovering
 	if leader != c.old.Leader || unclean || !image.ContainsAll(c.replicas, c.old.Replicas) {

@@ -51,7 +51,8 @@ import (
 //   - The log may lack unsynced records, because the machine crashed, or because it is unknown how the previous
 //     incarnation stopped: the replica leaves ISR and ELR. If no other replica can be elected, the partition has no
 //     leader, and its last leader is in the last known ELR. If this is the broker's replica, and the ELR is empty, it
-//     is elected again when the broker is unfenced. This election counts as unclean, because records may be lost.
+//     is elected again when the broker is unfenced. This election counts as unclean, because records may be lost. If
+//     the brokers report their logs, the most complete replica is elected instead (see [ReportLogEnds]).
 //   - The same, but eligible leader replicas are disabled: the last ISR member stays in the ISR, unless another replica
 //     can be elected. It leads again when the broker is unfenced.
 //
@@ -81,7 +82,7 @@ func RegisterBroker(v View, req *controllerpb.RegisterBrokerRequest) (Decision[*
 	record := newRegistration(v.Image, req)
 	record.BrokerEpoch, record.RegistrationOffset = int64(offset), int64(offset)
 	record.Fenced, record.StateSinceMs, record.StopKind = true, v.nowMs(), r.stop
-	record.LostReplicas = int32(min(len(r.lost), 1<<31-1))
+	record.LostReplicas, record.ForeignLogs = int32(min(len(r.lost), 1<<31-1)), r.hasForeignLogs(v.Image, req)
 	d.Records = append(d.Records, &metadatapb.Record{Kind: &metadatapb.Record_RegisterBroker{RegisterBroker: record}})
 	liveness := v.Liveness.Registered(r.id, v.Now, offset)
 	d.Liveness = &liveness
@@ -98,7 +99,7 @@ func amendRegistration(v View, req *controllerpb.RegisterBrokerRequest, r *regis
 		reason: metadatapb.ChangeReason_CHANGE_REASON_LOST_LOG,
 	}
 	brokerRemoval.elector.markFenced(r.id)
-	if len(r.lost) > 0 {
+	if len(r.lost) > 0 || r.unsyncedLost {
 		d.Records = brokerRemoval.records()
 	}
 	left := len(d.Records)
@@ -116,7 +117,7 @@ func amendRegistration(v View, req *controllerpb.RegisterBrokerRequest, r *regis
 		previous := int64(old.PreviousEpoch)
 		record.PreviousBrokerEpoch = &previous
 	}
-	record.StateSinceMs = old.StateSinceMs
+	record.StateSinceMs, record.ForeignLogs = old.StateSinceMs, old.ForeignLogs
 	if old.ControlledShutdownOffset != image.NoOffset {
 		shutdown := int64(old.ControlledShutdownOffset)
 		record.ControlledShutdownOffset = &shutdown

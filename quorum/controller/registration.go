@@ -31,6 +31,8 @@ type registration struct {
 	stop        metadatapb.StopKind
 	// lost contains the replicas that the request reports as lost.
 	lost map[image.PartitionID]bool
+	// unsyncedLost is set if the broker has found that unsynced records are lost while it loaded its logs.
+	unsyncedLost bool
 	// old is the previous registration, if there is one.
 	old   image.Broker
 	known bool
@@ -62,7 +64,7 @@ func checkRegistration(v View, req *controllerpb.RegisterBrokerRequest) (*regist
 	if err := checkDirectory(v.Image, r, sameIncarnation); err != nil {
 		return nil, err
 	}
-	if sameIncarnation && len(r.lost) > 0 && !r.old.Fenced {
+	if sameIncarnation && (len(r.lost) > 0 || r.unsyncedLost) && !r.old.Fenced {
 		return nil, controllerpb.Refuse(codeInvalidRegistration,
 			"broker %v reports %d replicas as lost, but is already unfenced: lost replicas must be reported before; restart the broker", r.id, len(r.lost))
 	}
@@ -90,7 +92,7 @@ func checkClusterID(v View, id string) error {
 }
 
 func readRegistration(req *controllerpb.RegisterBrokerRequest) (*registration, error) {
-	r := &registration{id: image.BrokerID(req.GetBrokerId()), stop: req.GetStopKind()}
+	r := &registration{id: image.BrokerID(req.GetBrokerId()), stop: req.GetStopKind(), unsyncedLost: req.GetUnsyncedLost()}
 	if r.id < 0 {
 		return nil, controllerpb.Refuse(codeInvalidRegistration, "node.id is %d, must be 0 or more", req.GetBrokerId())
 	}
@@ -241,6 +243,15 @@ func (r *registration) hasNoLogs() bool {
 // an old copy.
 func (r *registration) allLost() bool { return r.hasNoLogs() || r.outdated }
 
+// hasForeignLogs reports whether the broker must note that the logs in its directory are not those of its previous
+// incarnation. If the previous incarnation was never unfenced, it may have ended before it noted this.
+func (r *registration) hasForeignLogs(im *image.Image, req *controllerpb.RegisterBrokerRequest) bool {
+	if im.Feature(image.FeatureMetadataVersion) < image.DurabilityMetadataVersion || !declares(req.GetFeatures(), image.ReportsLogEnds) {
+		return false
+	}
+	return req.GetStopKind() != metadatapb.StopKind_STOP_KIND_NEVER_RAN && (r.allLost() || !r.known || r.old.ForeignLogs)
+}
+
 // logState returns the state of one replica's log.
 func (r *registration) logState(id image.PartitionID) logState {
 	switch {
@@ -259,6 +270,9 @@ func (r *registration) logState(id image.PartitionID) logState {
 func (r *registration) amendedLogState(id image.PartitionID) logState {
 	if r.lost[id] {
 		return logLost
+	}
+	if r.unsyncedLost {
+		return logUnsynced
 	}
 	return logComplete
 }

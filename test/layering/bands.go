@@ -68,6 +68,7 @@ var bands = []band{
 	{"fsm/snapshot", 15, both},
 	{"internal/security/certs", 16, both},
 	{"internal/protocol", 12, both},
+	{"internal/logend", 12, both},
 	{"fsm/image", 10, both},
 	{"fsm/record", 5, both},
 	{"internal/security/acl", 4, both},

@@ -119,9 +119,9 @@ func elrDisjointFromISR(_ *image.Image, p image.Partition) error {
 	return nil
 }
 
-func elrWithinReplicas(_ *image.Image, p image.Partition) error {
+func elrWithinReplicas(im *image.Image, p image.Partition) error {
 	if !image.ContainsAll(p.Replicas, p.ELR) || !image.ContainsAll(p.Replicas, p.LastKnownELR) ||
-		image.HasDuplicates(p.ELR) || len(p.LastKnownELR) > 1 {
+		image.HasDuplicates(p.ELR) || len(p.LastKnownELR) > 1 && !mayKeepMembers(im) {
 		return errors.New("ELR or last known leader is not within the replicas")
 	}
 	return nil
@@ -131,7 +131,7 @@ func elrEmptyAtMinISR(im *image.Image) error {
 	on := im.Feature(image.FeatureEligibleLeaderReplicas) > 0
 	for t := range im.Topics() {
 		for i, p := range t.Partitions() {
-			if len(p.ELR) > 0 && (!on || len(p.ISR) >= im.MinInsyncReplicas(t.Name(), len(p.Replicas))) {
+			if len(p.ELR)+len(p.LastKnownELR) > 0 && (!on || len(p.ISR) >= im.MinInsyncReplicas(t.Name(), len(p.Replicas))) {
 				return fmt.Errorf("%s-%d (%v): the ISR has its members and the ELR is not empty", t.Name(), i, p)
 			}
 		}
@@ -139,8 +139,18 @@ func elrEmptyAtMinISR(im *image.Image) error {
 	return nil
 }
 
-func lastKnownOnlyIfLeaderless(_ *image.Image, p image.Partition) error {
-	if p.Leader != image.NoBroker && len(p.LastKnownELR) > 0 {
+// mayKeepMembers reports whether the last known ELR may contain other replicas than the last leader.
+func mayKeepMembers(im *image.Image) bool {
+	for b := range im.Brokers() {
+		if image.RangeOf(b.Features, image.ReportsLogEnds).Max > 0 {
+			return im.Feature(image.FeatureMetadataVersion) >= image.DurabilityMetadataVersion
+		}
+	}
+	return false
+}
+
+func lastKnownOnlyIfLeaderless(im *image.Image, p image.Partition) error {
+	if len(image.Intersect(p.LastKnownELR, p.ISR)) > 0 || p.Leader != image.NoBroker && len(p.LastKnownELR) > 0 && !mayKeepMembers(im) {
 		return errors.New("a last known leader beside a leader")
 	}
 	return nil
@@ -167,13 +177,14 @@ func reassignmentSetsWithinReplicas(_ *image.Image, p image.Partition) error {
 
 // leaderlessOnlyIfNoneCanLead checks that a partition has a leader if an automatic election could choose one. An
 // automatic election can choose an active broker in the ISR. If the ISR is empty, it can choose an active broker in the
-// ELR. If both are empty, it can choose the last known leader, if this broker is active.
+// ELR. If both are empty, it can choose the last known leader, if this broker is active and the logs are not
+// compared.
 func leaderlessOnlyIfNoneCanLead(im *image.Image, p image.Partition) error {
 	if p.Leader != image.NoBroker {
 		return nil
 	}
 	can := Candidates(p)
-	if len(can) == 0 && len(p.LastKnownELR) == 1 {
+	if len(can) == 0 && len(p.LastKnownELR) == 1 && !im.ComparesLogs(p) {
 		can = p.LastKnownELR
 	}
 	for _, id := range can {

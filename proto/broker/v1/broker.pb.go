@@ -775,6 +775,8 @@ type HeldReplica struct {
 	LastGrownMs int64 `protobuf:"varint,12,opt,name=last_grown_ms,json=lastGrownMs,proto3" json:"last_grown_ms,omitempty"`
 	// Set in responses to requests for failing replicas.
 	CopyFailure *CopyFailure `protobuf:"bytes,13,opt,name=copy_failure,json=copyFailure,proto3" json:"copy_failure,omitempty"`
+	// What the unclean recovery compares. Earlier releases do not set it.
+	LogEnd *v1.LogEnd `protobuf:"bytes,20,opt,name=log_end,json=logEnd,proto3" json:"log_end,omitempty"`
 	// Set in responses to requests for failing replicas.
 	LogFailure    *LogFailure `protobuf:"bytes,30,opt,name=log_failure,json=logFailure,proto3" json:"log_failure,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -898,6 +900,13 @@ func (x *HeldReplica) GetLastGrownMs() int64 {
 func (x *HeldReplica) GetCopyFailure() *CopyFailure {
 	if x != nil {
 		return x.CopyFailure
+	}
+	return nil
+}
+
+func (x *HeldReplica) GetLogEnd() *v1.LogEnd {
+	if x != nil {
+		return x.LogEnd
 	}
 	return nil
 }
@@ -1413,7 +1422,7 @@ var File_broker_v1_broker_proto protoreflect.FileDescriptor
 
 const file_broker_v1_broker_proto_rawDesc = "" +
 	"\n" +
-	"\x16broker/v1/broker.proto\x12\x11quorate.broker.v1\x1a\x1econtroller/v1/error_code.proto\"\x84\x03\n" +
+	"\x16broker/v1/broker.proto\x12\x11quorate.broker.v1\x1a\x1econtroller/v1/error_code.proto\x1a\x1ccontroller/v1/recovery.proto\"\x84\x03\n" +
 	"\x13ReplicaFetchRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\x03R\trequestId\x12\x1d\n" +
@@ -1478,7 +1487,7 @@ const file_broker_v1_broker_proto_rawDesc = "" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
 	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x12'\n" +
 	"\x0fmetadata_offset\x18\x03 \x01(\x03R\x0emetadataOffset\x12:\n" +
-	"\breplicas\x18\x04 \x03(\v2\x1e.quorate.broker.v1.HeldReplicaR\breplicas\"\xda\x04\n" +
+	"\breplicas\x18\x04 \x03(\v2\x1e.quorate.broker.v1.HeldReplicaR\breplicas\"\x92\x05\n" +
 	"\vHeldReplica\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x122\n" +
@@ -1495,7 +1504,8 @@ const file_broker_v1_broker_proto_rawDesc = "" +
 	" \x01(\x03R\tsizeBytes\x12\x17\n" +
 	"\aidle_ms\x18\v \x01(\x03R\x06idleMs\x12\"\n" +
 	"\rlast_grown_ms\x18\f \x01(\x03R\vlastGrownMs\x12A\n" +
-	"\fcopy_failure\x18\r \x01(\v2\x1e.quorate.broker.v1.CopyFailureR\vcopyFailure\x12>\n" +
+	"\fcopy_failure\x18\r \x01(\v2\x1e.quorate.broker.v1.CopyFailureR\vcopyFailure\x126\n" +
+	"\alog_end\x18\x14 \x01(\v2\x1d.quorate.controller.v1.LogEndR\x06logEnd\x12>\n" +
 	"\vlog_failure\x18\x1e \x01(\v2\x1d.quorate.broker.v1.LogFailureR\n" +
 	"logFailureB\r\n" +
 	"\v_last_epoch\"C\n" +
@@ -1590,6 +1600,7 @@ var file_broker_v1_broker_proto_goTypes = []any{
 	(*TransactionTopic)(nil),         // 17: quorate.broker.v1.TransactionTopic
 	(*AddPartitionsResponse)(nil),    // 18: quorate.broker.v1.AddPartitionsResponse
 	(*v1.Error)(nil),                 // 19: quorate.controller.v1.Error
+	(*v1.LogEnd)(nil),                // 20: quorate.controller.v1.LogEnd
 }
 var file_broker_v1_broker_proto_depIdxs = []int32{
 	2,  // 0: quorate.broker.v1.ReplicaFetchRequest.partitions:type_name -> quorate.broker.v1.FetchPartition
@@ -1603,22 +1614,23 @@ var file_broker_v1_broker_proto_depIdxs = []int32{
 	19, // 8: quorate.broker.v1.HeldReplica.error:type_name -> quorate.controller.v1.Error
 	0,  // 9: quorate.broker.v1.HeldReplica.role:type_name -> quorate.broker.v1.ReplicaRole
 	12, // 10: quorate.broker.v1.HeldReplica.copy_failure:type_name -> quorate.broker.v1.CopyFailure
-	11, // 11: quorate.broker.v1.HeldReplica.log_failure:type_name -> quorate.broker.v1.LogFailure
-	14, // 12: quorate.broker.v1.WriteMarkersRequest.markers:type_name -> quorate.broker.v1.TransactionMarker
-	17, // 13: quorate.broker.v1.AddPartitionsRequest.topics:type_name -> quorate.broker.v1.TransactionTopic
-	1,  // 14: quorate.broker.v1.ReplicaApi.Fetch:input_type -> quorate.broker.v1.ReplicaFetchRequest
-	7,  // 15: quorate.broker.v1.ReplicaStatusApi.DescribeReplicas:input_type -> quorate.broker.v1.DescribeReplicasRequest
-	13, // 16: quorate.broker.v1.TransactionApi.WriteMarkers:input_type -> quorate.broker.v1.WriteMarkersRequest
-	16, // 17: quorate.broker.v1.TransactionApi.AddPartitions:input_type -> quorate.broker.v1.AddPartitionsRequest
-	4,  // 18: quorate.broker.v1.ReplicaApi.Fetch:output_type -> quorate.broker.v1.ReplicaFetchResponse
-	9,  // 19: quorate.broker.v1.ReplicaStatusApi.DescribeReplicas:output_type -> quorate.broker.v1.DescribeReplicasResponse
-	15, // 20: quorate.broker.v1.TransactionApi.WriteMarkers:output_type -> quorate.broker.v1.WriteMarkersResponse
-	18, // 21: quorate.broker.v1.TransactionApi.AddPartitions:output_type -> quorate.broker.v1.AddPartitionsResponse
-	18, // [18:22] is the sub-list for method output_type
-	14, // [14:18] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	20, // 11: quorate.broker.v1.HeldReplica.log_end:type_name -> quorate.controller.v1.LogEnd
+	11, // 12: quorate.broker.v1.HeldReplica.log_failure:type_name -> quorate.broker.v1.LogFailure
+	14, // 13: quorate.broker.v1.WriteMarkersRequest.markers:type_name -> quorate.broker.v1.TransactionMarker
+	17, // 14: quorate.broker.v1.AddPartitionsRequest.topics:type_name -> quorate.broker.v1.TransactionTopic
+	1,  // 15: quorate.broker.v1.ReplicaApi.Fetch:input_type -> quorate.broker.v1.ReplicaFetchRequest
+	7,  // 16: quorate.broker.v1.ReplicaStatusApi.DescribeReplicas:input_type -> quorate.broker.v1.DescribeReplicasRequest
+	13, // 17: quorate.broker.v1.TransactionApi.WriteMarkers:input_type -> quorate.broker.v1.WriteMarkersRequest
+	16, // 18: quorate.broker.v1.TransactionApi.AddPartitions:input_type -> quorate.broker.v1.AddPartitionsRequest
+	4,  // 19: quorate.broker.v1.ReplicaApi.Fetch:output_type -> quorate.broker.v1.ReplicaFetchResponse
+	9,  // 20: quorate.broker.v1.ReplicaStatusApi.DescribeReplicas:output_type -> quorate.broker.v1.DescribeReplicasResponse
+	15, // 21: quorate.broker.v1.TransactionApi.WriteMarkers:output_type -> quorate.broker.v1.WriteMarkersResponse
+	18, // 22: quorate.broker.v1.TransactionApi.AddPartitions:output_type -> quorate.broker.v1.AddPartitionsResponse
+	19, // [19:23] is the sub-list for method output_type
+	15, // [15:19] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_broker_v1_broker_proto_init() }

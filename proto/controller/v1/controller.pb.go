@@ -207,6 +207,9 @@ type RegisterBrokerRequest struct {
 	// The data directory has no record that the incarnation with previous_broker_epoch requested a controlled shutdown. If it
 	// did, the directory is a copy from before the request, and all its logs count as lost. Earlier releases never set this.
 	BeforeShutdown bool `protobuf:"varint,12,opt,name=before_shutdown,json=beforeShutdown,proto3" json:"before_shutdown,omitempty"`
+	// Set in a further registration of an incarnation: loading the logs showed that unsynced records are lost, although
+	// stop_kind did not. All replicas leave the ISR and the ELR, as after a crash of the machine.
+	UnsyncedLost bool `protobuf:"varint,13,opt,name=unsynced_lost,json=unsyncedLost,proto3" json:"unsynced_lost,omitempty"`
 	// Lineage of judged_offset.
 	Lineage       int32 `protobuf:"varint,20,opt,name=lineage,proto3" json:"lineage,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -323,6 +326,13 @@ func (x *RegisterBrokerRequest) GetJudgedOffset() int64 {
 func (x *RegisterBrokerRequest) GetBeforeShutdown() bool {
 	if x != nil {
 		return x.BeforeShutdown
+	}
+	return false
+}
+
+func (x *RegisterBrokerRequest) GetUnsyncedLost() bool {
+	if x != nil {
+		return x.UnsyncedLost
 	}
 	return false
 }
@@ -3661,7 +3671,7 @@ var File_controller_v1_controller_proto protoreflect.FileDescriptor
 
 const file_controller_v1_controller_proto_rawDesc = "" +
 	"\n" +
-	"\x1econtroller/v1/controller.proto\x12\x15quorate.controller.v1\x1a\x1acontroller/v1/damage.proto\x1a\x1econtroller/v1/error_code.proto\x1a\x1acontroller/v1/quorum.proto\x1a\x1ccontroller/v1/security.proto\x1a\x18metadata/v1/record.proto\"\xfb\x04\n" +
+	"\x1econtroller/v1/controller.proto\x12\x15quorate.controller.v1\x1a\x1acontroller/v1/damage.proto\x1a\x1econtroller/v1/error_code.proto\x1a\x1acontroller/v1/quorum.proto\x1a\x1ccontroller/v1/recovery.proto\x1a\x1ccontroller/v1/security.proto\x1a\x18metadata/v1/record.proto\"\xa0\x05\n" +
 	"\x15RegisterBrokerRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -3676,7 +3686,8 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\rlost_replicas\x18\n" +
 	" \x03(\v2\".quorate.controller.v1.LostReplicaR\flostReplicas\x12#\n" +
 	"\rjudged_offset\x18\v \x01(\x03R\fjudgedOffset\x12'\n" +
-	"\x0fbefore_shutdown\x18\f \x01(\bR\x0ebeforeShutdown\x12\x18\n" +
+	"\x0fbefore_shutdown\x18\f \x01(\bR\x0ebeforeShutdown\x12#\n" +
+	"\runsynced_lost\x18\r \x01(\bR\funsyncedLost\x12\x18\n" +
 	"\alineage\x18\x14 \x01(\x05R\alineageB\a\n" +
 	"\x05_rackB\x18\n" +
 	"\x16_previous_broker_epoch\"H\n" +
@@ -3961,14 +3972,15 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\x1fFEATURE_UPDATE_TYPE_UNSPECIFIED\x10\x00\x12\x1f\n" +
 	"\x1bFEATURE_UPDATE_TYPE_UPGRADE\x10\x01\x12&\n" +
 	"\"FEATURE_UPDATE_TYPE_SAFE_DOWNGRADE\x10\x02\x12(\n" +
-	"$FEATURE_UPDATE_TYPE_UNSAFE_DOWNGRADE\x10\x032\xb4\x05\n" +
+	"$FEATURE_UPDATE_TYPE_UNSAFE_DOWNGRADE\x10\x032\xa0\x06\n" +
 	"\tBrokerApi\x12m\n" +
 	"\x0eRegisterBroker\x12,.quorate.controller.v1.RegisterBrokerRequest\x1a-.quorate.controller.v1.RegisterBrokerResponse\x12p\n" +
 	"\x0fBrokerHeartbeat\x12-.quorate.controller.v1.BrokerHeartbeatRequest\x1a..quorate.controller.v1.BrokerHeartbeatResponse\x12m\n" +
 	"\x0eAlterPartition\x12,.quorate.controller.v1.AlterPartitionRequest\x1a-.quorate.controller.v1.AlterPartitionResponse\x12|\n" +
 	"\x13AllocateProducerIds\x121.quorate.controller.v1.AllocateProducerIdsRequest\x1a2.quorate.controller.v1.AllocateProducerIdsResponse\x12g\n" +
 	"\fReportDamage\x12*.quorate.controller.v1.ReportDamageRequest\x1a+.quorate.controller.v1.ReportDamageResponse\x12p\n" +
-	"\x0fReportDeletions\x12-.quorate.controller.v1.ReportDeletionsRequest\x1a..quorate.controller.v1.ReportDeletionsResponse2\xad\x0f\n" +
+	"\x0fReportDeletions\x12-.quorate.controller.v1.ReportDeletionsRequest\x1a..quorate.controller.v1.ReportDeletionsResponse\x12j\n" +
+	"\rReportLogEnds\x12+.quorate.controller.v1.ReportLogEndsRequest\x1a,.quorate.controller.v1.ReportLogEndsResponse2\x99\x10\n" +
 	"\vOperatorApi\x12g\n" +
 	"\fCreateTopics\x12*.quorate.controller.v1.CreateTopicsRequest\x1a+.quorate.controller.v1.CreateTopicsResponse\x12g\n" +
 	"\fDeleteTopics\x12*.quorate.controller.v1.DeleteTopicsRequest\x1a+.quorate.controller.v1.DeleteTopicsResponse\x12s\n" +
@@ -3980,6 +3992,7 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\x10UnregisterBroker\x12..quorate.controller.v1.UnregisterBrokerRequest\x1a/.quorate.controller.v1.UnregisterBrokerResponse\x12m\n" +
 	"\x0eUpdateFeatures\x12,.quorate.controller.v1.UpdateFeaturesRequest\x1a-.quorate.controller.v1.UpdateFeaturesResponse\x12m\n" +
 	"\x0eConfirmLineage\x12,.quorate.controller.v1.ConfirmLineageRequest\x1a-.quorate.controller.v1.ConfirmLineageResponse\x12j\n" +
+	"\rConfirmLosses\x12+.quorate.controller.v1.ConfirmLossesRequest\x1a,.quorate.controller.v1.ConfirmLossesResponse\x12j\n" +
 	"\rAddController\x12+.quorate.controller.v1.AddControllerRequest\x1a,.quorate.controller.v1.AddControllerResponse\x12s\n" +
 	"\x10RemoveController\x12..quorate.controller.v1.RemoveControllerRequest\x1a/.quorate.controller.v1.RemoveControllerResponse\x12y\n" +
 	"\x12TransferLeadership\x120.quorate.controller.v1.TransferLeadershipRequest\x1a1.quorate.controller.v1.TransferLeadershipResponse\x12a\n" +
@@ -4074,23 +4087,27 @@ var file_controller_v1_controller_proto_goTypes = []any{
 	(*v1.BrokerIds)(nil),                        // 64: quorate.metadata.v1.BrokerIds
 	(v1.ResourceType)(0),                        // 65: quorate.metadata.v1.ResourceType
 	(*ReportDamageRequest)(nil),                 // 66: quorate.controller.v1.ReportDamageRequest
-	(*SkipLostOffsetsRequest)(nil),              // 67: quorate.controller.v1.SkipLostOffsetsRequest
-	(*AddControllerRequest)(nil),                // 68: quorate.controller.v1.AddControllerRequest
-	(*RemoveControllerRequest)(nil),             // 69: quorate.controller.v1.RemoveControllerRequest
-	(*TransferLeadershipRequest)(nil),           // 70: quorate.controller.v1.TransferLeadershipRequest
-	(*CreateAclsRequest)(nil),                   // 71: quorate.controller.v1.CreateAclsRequest
-	(*DeleteAclsRequest)(nil),                   // 72: quorate.controller.v1.DeleteAclsRequest
-	(*AlterUserScramCredentialsRequest)(nil),    // 73: quorate.controller.v1.AlterUserScramCredentialsRequest
-	(*AlterClientQuotasRequest)(nil),            // 74: quorate.controller.v1.AlterClientQuotasRequest
-	(*ReportDamageResponse)(nil),                // 75: quorate.controller.v1.ReportDamageResponse
-	(*SkipLostOffsetsResponse)(nil),             // 76: quorate.controller.v1.SkipLostOffsetsResponse
-	(*AddControllerResponse)(nil),               // 77: quorate.controller.v1.AddControllerResponse
-	(*RemoveControllerResponse)(nil),            // 78: quorate.controller.v1.RemoveControllerResponse
-	(*TransferLeadershipResponse)(nil),          // 79: quorate.controller.v1.TransferLeadershipResponse
-	(*CreateAclsResponse)(nil),                  // 80: quorate.controller.v1.CreateAclsResponse
-	(*DeleteAclsResponse)(nil),                  // 81: quorate.controller.v1.DeleteAclsResponse
-	(*AlterUserScramCredentialsResponse)(nil),   // 82: quorate.controller.v1.AlterUserScramCredentialsResponse
-	(*AlterClientQuotasResponse)(nil),           // 83: quorate.controller.v1.AlterClientQuotasResponse
+	(*ReportLogEndsRequest)(nil),                // 67: quorate.controller.v1.ReportLogEndsRequest
+	(*SkipLostOffsetsRequest)(nil),              // 68: quorate.controller.v1.SkipLostOffsetsRequest
+	(*ConfirmLossesRequest)(nil),                // 69: quorate.controller.v1.ConfirmLossesRequest
+	(*AddControllerRequest)(nil),                // 70: quorate.controller.v1.AddControllerRequest
+	(*RemoveControllerRequest)(nil),             // 71: quorate.controller.v1.RemoveControllerRequest
+	(*TransferLeadershipRequest)(nil),           // 72: quorate.controller.v1.TransferLeadershipRequest
+	(*CreateAclsRequest)(nil),                   // 73: quorate.controller.v1.CreateAclsRequest
+	(*DeleteAclsRequest)(nil),                   // 74: quorate.controller.v1.DeleteAclsRequest
+	(*AlterUserScramCredentialsRequest)(nil),    // 75: quorate.controller.v1.AlterUserScramCredentialsRequest
+	(*AlterClientQuotasRequest)(nil),            // 76: quorate.controller.v1.AlterClientQuotasRequest
+	(*ReportDamageResponse)(nil),                // 77: quorate.controller.v1.ReportDamageResponse
+	(*ReportLogEndsResponse)(nil),               // 78: quorate.controller.v1.ReportLogEndsResponse
+	(*SkipLostOffsetsResponse)(nil),             // 79: quorate.controller.v1.SkipLostOffsetsResponse
+	(*ConfirmLossesResponse)(nil),               // 80: quorate.controller.v1.ConfirmLossesResponse
+	(*AddControllerResponse)(nil),               // 81: quorate.controller.v1.AddControllerResponse
+	(*RemoveControllerResponse)(nil),            // 82: quorate.controller.v1.RemoveControllerResponse
+	(*TransferLeadershipResponse)(nil),          // 83: quorate.controller.v1.TransferLeadershipResponse
+	(*CreateAclsResponse)(nil),                  // 84: quorate.controller.v1.CreateAclsResponse
+	(*DeleteAclsResponse)(nil),                  // 85: quorate.controller.v1.DeleteAclsResponse
+	(*AlterUserScramCredentialsResponse)(nil),   // 86: quorate.controller.v1.AlterUserScramCredentialsResponse
+	(*AlterClientQuotasResponse)(nil),           // 87: quorate.controller.v1.AlterClientQuotasResponse
 }
 var file_controller_v1_controller_proto_depIdxs = []int32{
 	56, // 0: quorate.controller.v1.RegisterBrokerRequest.listeners:type_name -> quorate.metadata.v1.Listener
@@ -4155,50 +4172,54 @@ var file_controller_v1_controller_proto_depIdxs = []int32{
 	15, // 59: quorate.controller.v1.BrokerApi.AllocateProducerIds:input_type -> quorate.controller.v1.AllocateProducerIdsRequest
 	66, // 60: quorate.controller.v1.BrokerApi.ReportDamage:input_type -> quorate.controller.v1.ReportDamageRequest
 	17, // 61: quorate.controller.v1.BrokerApi.ReportDeletions:input_type -> quorate.controller.v1.ReportDeletionsRequest
-	20, // 62: quorate.controller.v1.OperatorApi.CreateTopics:input_type -> quorate.controller.v1.CreateTopicsRequest
-	26, // 63: quorate.controller.v1.OperatorApi.DeleteTopics:input_type -> quorate.controller.v1.DeleteTopicsRequest
-	30, // 64: quorate.controller.v1.OperatorApi.CreatePartitions:input_type -> quorate.controller.v1.CreatePartitionsRequest
-	34, // 65: quorate.controller.v1.OperatorApi.AlterConfigs:input_type -> quorate.controller.v1.AlterConfigsRequest
-	39, // 66: quorate.controller.v1.OperatorApi.ElectLeaders:input_type -> quorate.controller.v1.ElectLeadersRequest
-	43, // 67: quorate.controller.v1.OperatorApi.AlterPartitionReassignments:input_type -> quorate.controller.v1.AlterPartitionReassignmentsRequest
-	67, // 68: quorate.controller.v1.OperatorApi.SkipLostOffsets:input_type -> quorate.controller.v1.SkipLostOffsetsRequest
-	47, // 69: quorate.controller.v1.OperatorApi.UnregisterBroker:input_type -> quorate.controller.v1.UnregisterBrokerRequest
-	49, // 70: quorate.controller.v1.OperatorApi.UpdateFeatures:input_type -> quorate.controller.v1.UpdateFeaturesRequest
-	54, // 71: quorate.controller.v1.OperatorApi.ConfirmLineage:input_type -> quorate.controller.v1.ConfirmLineageRequest
-	68, // 72: quorate.controller.v1.OperatorApi.AddController:input_type -> quorate.controller.v1.AddControllerRequest
-	69, // 73: quorate.controller.v1.OperatorApi.RemoveController:input_type -> quorate.controller.v1.RemoveControllerRequest
-	70, // 74: quorate.controller.v1.OperatorApi.TransferLeadership:input_type -> quorate.controller.v1.TransferLeadershipRequest
-	71, // 75: quorate.controller.v1.OperatorApi.CreateAcls:input_type -> quorate.controller.v1.CreateAclsRequest
-	72, // 76: quorate.controller.v1.OperatorApi.DeleteAcls:input_type -> quorate.controller.v1.DeleteAclsRequest
-	73, // 77: quorate.controller.v1.OperatorApi.AlterUserScramCredentials:input_type -> quorate.controller.v1.AlterUserScramCredentialsRequest
-	74, // 78: quorate.controller.v1.OperatorApi.AlterClientQuotas:input_type -> quorate.controller.v1.AlterClientQuotasRequest
-	52, // 79: quorate.controller.v1.ControllerApi.RegisterController:input_type -> quorate.controller.v1.RegisterControllerRequest
-	5,  // 80: quorate.controller.v1.BrokerApi.RegisterBroker:output_type -> quorate.controller.v1.RegisterBrokerResponse
-	7,  // 81: quorate.controller.v1.BrokerApi.BrokerHeartbeat:output_type -> quorate.controller.v1.BrokerHeartbeatResponse
-	12, // 82: quorate.controller.v1.BrokerApi.AlterPartition:output_type -> quorate.controller.v1.AlterPartitionResponse
-	16, // 83: quorate.controller.v1.BrokerApi.AllocateProducerIds:output_type -> quorate.controller.v1.AllocateProducerIdsResponse
-	75, // 84: quorate.controller.v1.BrokerApi.ReportDamage:output_type -> quorate.controller.v1.ReportDamageResponse
-	19, // 85: quorate.controller.v1.BrokerApi.ReportDeletions:output_type -> quorate.controller.v1.ReportDeletionsResponse
-	24, // 86: quorate.controller.v1.OperatorApi.CreateTopics:output_type -> quorate.controller.v1.CreateTopicsResponse
-	28, // 87: quorate.controller.v1.OperatorApi.DeleteTopics:output_type -> quorate.controller.v1.DeleteTopicsResponse
-	32, // 88: quorate.controller.v1.OperatorApi.CreatePartitions:output_type -> quorate.controller.v1.CreatePartitionsResponse
-	37, // 89: quorate.controller.v1.OperatorApi.AlterConfigs:output_type -> quorate.controller.v1.AlterConfigsResponse
-	41, // 90: quorate.controller.v1.OperatorApi.ElectLeaders:output_type -> quorate.controller.v1.ElectLeadersResponse
-	45, // 91: quorate.controller.v1.OperatorApi.AlterPartitionReassignments:output_type -> quorate.controller.v1.AlterPartitionReassignmentsResponse
-	76, // 92: quorate.controller.v1.OperatorApi.SkipLostOffsets:output_type -> quorate.controller.v1.SkipLostOffsetsResponse
-	48, // 93: quorate.controller.v1.OperatorApi.UnregisterBroker:output_type -> quorate.controller.v1.UnregisterBrokerResponse
-	51, // 94: quorate.controller.v1.OperatorApi.UpdateFeatures:output_type -> quorate.controller.v1.UpdateFeaturesResponse
-	55, // 95: quorate.controller.v1.OperatorApi.ConfirmLineage:output_type -> quorate.controller.v1.ConfirmLineageResponse
-	77, // 96: quorate.controller.v1.OperatorApi.AddController:output_type -> quorate.controller.v1.AddControllerResponse
-	78, // 97: quorate.controller.v1.OperatorApi.RemoveController:output_type -> quorate.controller.v1.RemoveControllerResponse
-	79, // 98: quorate.controller.v1.OperatorApi.TransferLeadership:output_type -> quorate.controller.v1.TransferLeadershipResponse
-	80, // 99: quorate.controller.v1.OperatorApi.CreateAcls:output_type -> quorate.controller.v1.CreateAclsResponse
-	81, // 100: quorate.controller.v1.OperatorApi.DeleteAcls:output_type -> quorate.controller.v1.DeleteAclsResponse
-	82, // 101: quorate.controller.v1.OperatorApi.AlterUserScramCredentials:output_type -> quorate.controller.v1.AlterUserScramCredentialsResponse
-	83, // 102: quorate.controller.v1.OperatorApi.AlterClientQuotas:output_type -> quorate.controller.v1.AlterClientQuotasResponse
-	53, // 103: quorate.controller.v1.ControllerApi.RegisterController:output_type -> quorate.controller.v1.RegisterControllerResponse
-	80, // [80:104] is the sub-list for method output_type
-	56, // [56:80] is the sub-list for method input_type
+	67, // 62: quorate.controller.v1.BrokerApi.ReportLogEnds:input_type -> quorate.controller.v1.ReportLogEndsRequest
+	20, // 63: quorate.controller.v1.OperatorApi.CreateTopics:input_type -> quorate.controller.v1.CreateTopicsRequest
+	26, // 64: quorate.controller.v1.OperatorApi.DeleteTopics:input_type -> quorate.controller.v1.DeleteTopicsRequest
+	30, // 65: quorate.controller.v1.OperatorApi.CreatePartitions:input_type -> quorate.controller.v1.CreatePartitionsRequest
+	34, // 66: quorate.controller.v1.OperatorApi.AlterConfigs:input_type -> quorate.controller.v1.AlterConfigsRequest
+	39, // 67: quorate.controller.v1.OperatorApi.ElectLeaders:input_type -> quorate.controller.v1.ElectLeadersRequest
+	43, // 68: quorate.controller.v1.OperatorApi.AlterPartitionReassignments:input_type -> quorate.controller.v1.AlterPartitionReassignmentsRequest
+	68, // 69: quorate.controller.v1.OperatorApi.SkipLostOffsets:input_type -> quorate.controller.v1.SkipLostOffsetsRequest
+	47, // 70: quorate.controller.v1.OperatorApi.UnregisterBroker:input_type -> quorate.controller.v1.UnregisterBrokerRequest
+	49, // 71: quorate.controller.v1.OperatorApi.UpdateFeatures:input_type -> quorate.controller.v1.UpdateFeaturesRequest
+	54, // 72: quorate.controller.v1.OperatorApi.ConfirmLineage:input_type -> quorate.controller.v1.ConfirmLineageRequest
+	69, // 73: quorate.controller.v1.OperatorApi.ConfirmLosses:input_type -> quorate.controller.v1.ConfirmLossesRequest
+	70, // 74: quorate.controller.v1.OperatorApi.AddController:input_type -> quorate.controller.v1.AddControllerRequest
+	71, // 75: quorate.controller.v1.OperatorApi.RemoveController:input_type -> quorate.controller.v1.RemoveControllerRequest
+	72, // 76: quorate.controller.v1.OperatorApi.TransferLeadership:input_type -> quorate.controller.v1.TransferLeadershipRequest
+	73, // 77: quorate.controller.v1.OperatorApi.CreateAcls:input_type -> quorate.controller.v1.CreateAclsRequest
+	74, // 78: quorate.controller.v1.OperatorApi.DeleteAcls:input_type -> quorate.controller.v1.DeleteAclsRequest
+	75, // 79: quorate.controller.v1.OperatorApi.AlterUserScramCredentials:input_type -> quorate.controller.v1.AlterUserScramCredentialsRequest
+	76, // 80: quorate.controller.v1.OperatorApi.AlterClientQuotas:input_type -> quorate.controller.v1.AlterClientQuotasRequest
+	52, // 81: quorate.controller.v1.ControllerApi.RegisterController:input_type -> quorate.controller.v1.RegisterControllerRequest
+	5,  // 82: quorate.controller.v1.BrokerApi.RegisterBroker:output_type -> quorate.controller.v1.RegisterBrokerResponse
+	7,  // 83: quorate.controller.v1.BrokerApi.BrokerHeartbeat:output_type -> quorate.controller.v1.BrokerHeartbeatResponse
+	12, // 84: quorate.controller.v1.BrokerApi.AlterPartition:output_type -> quorate.controller.v1.AlterPartitionResponse
+	16, // 85: quorate.controller.v1.BrokerApi.AllocateProducerIds:output_type -> quorate.controller.v1.AllocateProducerIdsResponse
+	77, // 86: quorate.controller.v1.BrokerApi.ReportDamage:output_type -> quorate.controller.v1.ReportDamageResponse
+	19, // 87: quorate.controller.v1.BrokerApi.ReportDeletions:output_type -> quorate.controller.v1.ReportDeletionsResponse
+	78, // 88: quorate.controller.v1.BrokerApi.ReportLogEnds:output_type -> quorate.controller.v1.ReportLogEndsResponse
+	24, // 89: quorate.controller.v1.OperatorApi.CreateTopics:output_type -> quorate.controller.v1.CreateTopicsResponse
+	28, // 90: quorate.controller.v1.OperatorApi.DeleteTopics:output_type -> quorate.controller.v1.DeleteTopicsResponse
+	32, // 91: quorate.controller.v1.OperatorApi.CreatePartitions:output_type -> quorate.controller.v1.CreatePartitionsResponse
+	37, // 92: quorate.controller.v1.OperatorApi.AlterConfigs:output_type -> quorate.controller.v1.AlterConfigsResponse
+	41, // 93: quorate.controller.v1.OperatorApi.ElectLeaders:output_type -> quorate.controller.v1.ElectLeadersResponse
+	45, // 94: quorate.controller.v1.OperatorApi.AlterPartitionReassignments:output_type -> quorate.controller.v1.AlterPartitionReassignmentsResponse
+	79, // 95: quorate.controller.v1.OperatorApi.SkipLostOffsets:output_type -> quorate.controller.v1.SkipLostOffsetsResponse
+	48, // 96: quorate.controller.v1.OperatorApi.UnregisterBroker:output_type -> quorate.controller.v1.UnregisterBrokerResponse
+	51, // 97: quorate.controller.v1.OperatorApi.UpdateFeatures:output_type -> quorate.controller.v1.UpdateFeaturesResponse
+	55, // 98: quorate.controller.v1.OperatorApi.ConfirmLineage:output_type -> quorate.controller.v1.ConfirmLineageResponse
+	80, // 99: quorate.controller.v1.OperatorApi.ConfirmLosses:output_type -> quorate.controller.v1.ConfirmLossesResponse
+	81, // 100: quorate.controller.v1.OperatorApi.AddController:output_type -> quorate.controller.v1.AddControllerResponse
+	82, // 101: quorate.controller.v1.OperatorApi.RemoveController:output_type -> quorate.controller.v1.RemoveControllerResponse
+	83, // 102: quorate.controller.v1.OperatorApi.TransferLeadership:output_type -> quorate.controller.v1.TransferLeadershipResponse
+	84, // 103: quorate.controller.v1.OperatorApi.CreateAcls:output_type -> quorate.controller.v1.CreateAclsResponse
+	85, // 104: quorate.controller.v1.OperatorApi.DeleteAcls:output_type -> quorate.controller.v1.DeleteAclsResponse
+	86, // 105: quorate.controller.v1.OperatorApi.AlterUserScramCredentials:output_type -> quorate.controller.v1.AlterUserScramCredentialsResponse
+	87, // 106: quorate.controller.v1.OperatorApi.AlterClientQuotas:output_type -> quorate.controller.v1.AlterClientQuotasResponse
+	53, // 107: quorate.controller.v1.ControllerApi.RegisterController:output_type -> quorate.controller.v1.RegisterControllerResponse
+	82, // [82:108] is the sub-list for method output_type
+	56, // [56:82] is the sub-list for method input_type
 	56, // [56:56] is the sub-list for extension type_name
 	56, // [56:56] is the sub-list for extension extendee
 	0,  // [0:56] is the sub-list for field type_name
@@ -4212,6 +4233,7 @@ func file_controller_v1_controller_proto_init() {
 	file_controller_v1_damage_proto_init()
 	file_controller_v1_error_code_proto_init()
 	file_controller_v1_quorum_proto_init()
+	file_controller_v1_recovery_proto_init()
 	file_controller_v1_security_proto_init()
 	file_controller_v1_controller_proto_msgTypes[0].OneofWrappers = []any{}
 	file_controller_v1_controller_proto_msgTypes[7].OneofWrappers = []any{}

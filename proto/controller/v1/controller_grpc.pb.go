@@ -27,6 +27,7 @@ const (
 	BrokerApi_AllocateProducerIds_FullMethodName = "/quorate.controller.v1.BrokerApi/AllocateProducerIds"
 	BrokerApi_ReportDamage_FullMethodName        = "/quorate.controller.v1.BrokerApi/ReportDamage"
 	BrokerApi_ReportDeletions_FullMethodName     = "/quorate.controller.v1.BrokerApi/ReportDeletions"
+	BrokerApi_ReportLogEnds_FullMethodName       = "/quorate.controller.v1.BrokerApi/ReportLogEnds"
 )
 
 // BrokerApiClient is the client API for BrokerApi service.
@@ -41,6 +42,7 @@ type BrokerApiClient interface {
 	AllocateProducerIds(ctx context.Context, in *AllocateProducerIdsRequest, opts ...grpc.CallOption) (*AllocateProducerIdsResponse, error)
 	ReportDamage(ctx context.Context, in *ReportDamageRequest, opts ...grpc.CallOption) (*ReportDamageResponse, error)
 	ReportDeletions(ctx context.Context, in *ReportDeletionsRequest, opts ...grpc.CallOption) (*ReportDeletionsResponse, error)
+	ReportLogEnds(ctx context.Context, in *ReportLogEndsRequest, opts ...grpc.CallOption) (*ReportLogEndsResponse, error)
 }
 
 type brokerApiClient struct {
@@ -111,6 +113,16 @@ func (c *brokerApiClient) ReportDeletions(ctx context.Context, in *ReportDeletio
 	return out, nil
 }
 
+func (c *brokerApiClient) ReportLogEnds(ctx context.Context, in *ReportLogEndsRequest, opts ...grpc.CallOption) (*ReportLogEndsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportLogEndsResponse)
+	err := c.cc.Invoke(ctx, BrokerApi_ReportLogEnds_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // BrokerApiServer is the server API for BrokerApi service.
 // All implementations must embed UnimplementedBrokerApiServer
 // for forward compatibility.
@@ -123,6 +135,7 @@ type BrokerApiServer interface {
 	AllocateProducerIds(context.Context, *AllocateProducerIdsRequest) (*AllocateProducerIdsResponse, error)
 	ReportDamage(context.Context, *ReportDamageRequest) (*ReportDamageResponse, error)
 	ReportDeletions(context.Context, *ReportDeletionsRequest) (*ReportDeletionsResponse, error)
+	ReportLogEnds(context.Context, *ReportLogEndsRequest) (*ReportLogEndsResponse, error)
 	mustEmbedUnimplementedBrokerApiServer()
 }
 
@@ -150,6 +163,9 @@ func (UnimplementedBrokerApiServer) ReportDamage(context.Context, *ReportDamageR
 }
 func (UnimplementedBrokerApiServer) ReportDeletions(context.Context, *ReportDeletionsRequest) (*ReportDeletionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportDeletions not implemented")
+}
+func (UnimplementedBrokerApiServer) ReportLogEnds(context.Context, *ReportLogEndsRequest) (*ReportLogEndsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportLogEnds not implemented")
 }
 func (UnimplementedBrokerApiServer) mustEmbedUnimplementedBrokerApiServer() {}
 func (UnimplementedBrokerApiServer) testEmbeddedByValue()                   {}
@@ -280,6 +296,24 @@ func _BrokerApi_ReportDeletions_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _BrokerApi_ReportLogEnds_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportLogEndsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BrokerApiServer).ReportLogEnds(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: BrokerApi_ReportLogEnds_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BrokerApiServer).ReportLogEnds(ctx, req.(*ReportLogEndsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // BrokerApi_ServiceDesc is the grpc.ServiceDesc for BrokerApi service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -311,6 +345,10 @@ var BrokerApi_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "ReportDeletions",
 			Handler:    _BrokerApi_ReportDeletions_Handler,
 		},
+		{
+			MethodName: "ReportLogEnds",
+			Handler:    _BrokerApi_ReportLogEnds_Handler,
+		},
 	},
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "controller/v1/controller.proto",
@@ -327,6 +365,7 @@ const (
 	OperatorApi_UnregisterBroker_FullMethodName            = "/quorate.controller.v1.OperatorApi/UnregisterBroker"
 	OperatorApi_UpdateFeatures_FullMethodName              = "/quorate.controller.v1.OperatorApi/UpdateFeatures"
 	OperatorApi_ConfirmLineage_FullMethodName              = "/quorate.controller.v1.OperatorApi/ConfirmLineage"
+	OperatorApi_ConfirmLosses_FullMethodName               = "/quorate.controller.v1.OperatorApi/ConfirmLosses"
 	OperatorApi_AddController_FullMethodName               = "/quorate.controller.v1.OperatorApi/AddController"
 	OperatorApi_RemoveController_FullMethodName            = "/quorate.controller.v1.OperatorApi/RemoveController"
 	OperatorApi_TransferLeadership_FullMethodName          = "/quorate.controller.v1.OperatorApi/TransferLeadership"
@@ -352,6 +391,7 @@ type OperatorApiClient interface {
 	UnregisterBroker(ctx context.Context, in *UnregisterBrokerRequest, opts ...grpc.CallOption) (*UnregisterBrokerResponse, error)
 	UpdateFeatures(ctx context.Context, in *UpdateFeaturesRequest, opts ...grpc.CallOption) (*UpdateFeaturesResponse, error)
 	ConfirmLineage(ctx context.Context, in *ConfirmLineageRequest, opts ...grpc.CallOption) (*ConfirmLineageResponse, error)
+	ConfirmLosses(ctx context.Context, in *ConfirmLossesRequest, opts ...grpc.CallOption) (*ConfirmLossesResponse, error)
 	AddController(ctx context.Context, in *AddControllerRequest, opts ...grpc.CallOption) (*AddControllerResponse, error)
 	RemoveController(ctx context.Context, in *RemoveControllerRequest, opts ...grpc.CallOption) (*RemoveControllerResponse, error)
 	TransferLeadership(ctx context.Context, in *TransferLeadershipRequest, opts ...grpc.CallOption) (*TransferLeadershipResponse, error)
@@ -469,6 +509,16 @@ func (c *operatorApiClient) ConfirmLineage(ctx context.Context, in *ConfirmLinea
 	return out, nil
 }
 
+func (c *operatorApiClient) ConfirmLosses(ctx context.Context, in *ConfirmLossesRequest, opts ...grpc.CallOption) (*ConfirmLossesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ConfirmLossesResponse)
+	err := c.cc.Invoke(ctx, OperatorApi_ConfirmLosses_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *operatorApiClient) AddController(ctx context.Context, in *AddControllerRequest, opts ...grpc.CallOption) (*AddControllerResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AddControllerResponse)
@@ -555,6 +605,7 @@ type OperatorApiServer interface {
 	UnregisterBroker(context.Context, *UnregisterBrokerRequest) (*UnregisterBrokerResponse, error)
 	UpdateFeatures(context.Context, *UpdateFeaturesRequest) (*UpdateFeaturesResponse, error)
 	ConfirmLineage(context.Context, *ConfirmLineageRequest) (*ConfirmLineageResponse, error)
+	ConfirmLosses(context.Context, *ConfirmLossesRequest) (*ConfirmLossesResponse, error)
 	AddController(context.Context, *AddControllerRequest) (*AddControllerResponse, error)
 	RemoveController(context.Context, *RemoveControllerRequest) (*RemoveControllerResponse, error)
 	TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error)
@@ -601,6 +652,9 @@ func (UnimplementedOperatorApiServer) UpdateFeatures(context.Context, *UpdateFea
 }
 func (UnimplementedOperatorApiServer) ConfirmLineage(context.Context, *ConfirmLineageRequest) (*ConfirmLineageResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ConfirmLineage not implemented")
+}
+func (UnimplementedOperatorApiServer) ConfirmLosses(context.Context, *ConfirmLossesRequest) (*ConfirmLossesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ConfirmLosses not implemented")
 }
 func (UnimplementedOperatorApiServer) AddController(context.Context, *AddControllerRequest) (*AddControllerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AddController not implemented")
@@ -824,6 +878,24 @@ func _OperatorApi_ConfirmLineage_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OperatorApi_ConfirmLosses_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ConfirmLossesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorApiServer).ConfirmLosses(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OperatorApi_ConfirmLosses_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorApiServer).ConfirmLosses(ctx, req.(*ConfirmLossesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _OperatorApi_AddController_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AddControllerRequest)
 	if err := dec(in); err != nil {
@@ -996,6 +1068,10 @@ var OperatorApi_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ConfirmLineage",
 			Handler:    _OperatorApi_ConfirmLineage_Handler,
+		},
+		{
+			MethodName: "ConfirmLosses",
+			Handler:    _OperatorApi_ConfirmLosses_Handler,
 		},
 		{
 			MethodName: "AddController",

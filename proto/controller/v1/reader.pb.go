@@ -588,7 +588,11 @@ type PartitionDescription struct {
 	PartitionState PartitionState   `protobuf:"varint,3,opt,name=partition_state,json=partitionState,proto3,enum=quorate.controller.v1.PartitionState" json:"partition_state,omitempty"`
 	ReplicaStates  []*ReplicaStatus `protobuf:"bytes,4,rep,name=replica_states,json=replicaStates,proto3" json:"replica_states,omitempty"`
 	// The damaged replicas, ordered by broker.
-	Damage        []*v1.ReplicaDamage `protobuf:"bytes,30,rep,name=damage,proto3" json:"damage,omitempty"`
+	Damage []*v1.ReplicaDamage `protobuf:"bytes,30,rep,name=damage,proto3" json:"damage,omitempty"`
+	// The brokers for which a partition without a leader waits.
+	AwaitedBrokers []int32 `protobuf:"varint,10,rep,packed,name=awaited_brokers,json=awaitedBrokers,proto3" json:"awaited_brokers,omitempty"`
+	// Acknowledged records that the partition has lost, until an operator confirms the loss.
+	Losses        []*v1.Loss `protobuf:"bytes,11,rep,name=losses,proto3" json:"losses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -654,6 +658,20 @@ func (x *PartitionDescription) GetReplicaStates() []*ReplicaStatus {
 func (x *PartitionDescription) GetDamage() []*v1.ReplicaDamage {
 	if x != nil {
 		return x.Damage
+	}
+	return nil
+}
+
+func (x *PartitionDescription) GetAwaitedBrokers() []int32 {
+	if x != nil {
+		return x.AwaitedBrokers
+	}
+	return nil
+}
+
+func (x *PartitionDescription) GetLosses() []*v1.Loss {
+	if x != nil {
+		return x.Losses
 	}
 	return nil
 }
@@ -3903,7 +3921,7 @@ var File_controller_v1_reader_proto protoreflect.FileDescriptor
 
 const file_controller_v1_reader_proto_rawDesc = "" +
 	"\n" +
-	"\x1acontroller/v1/reader.proto\x12\x15quorate.controller.v1\x1a\x1econtroller/v1/error_code.proto\x1a\x1ccontroller/v1/security.proto\x1a\x1acontroller/v1/stream.proto\x1a\x18metadata/v1/damage.proto\x1a\x17metadata/v1/entry.proto\x1a\x18metadata/v1/record.proto\x1a\x1ametadata/v1/security.proto\"V\n" +
+	"\x1acontroller/v1/reader.proto\x12\x15quorate.controller.v1\x1a\x1econtroller/v1/error_code.proto\x1a\x1ccontroller/v1/security.proto\x1a\x1acontroller/v1/stream.proto\x1a\x18metadata/v1/damage.proto\x1a\x17metadata/v1/entry.proto\x1a\x16metadata/v1/loss.proto\x1a\x18metadata/v1/record.proto\x1a\x1ametadata/v1/security.proto\"V\n" +
 	"\vReadOptions\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\bR\x05local\x12\"\n" +
 	"\n" +
@@ -3927,13 +3945,16 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"partitions\"7\n" +
 	"\vConfigValue\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xbd\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\x99\x03\n" +
 	"\x14PartitionDescription\x124\n" +
 	"\x05state\x18\x01 \x01(\v2\x1e.quorate.metadata.v1.PartitionR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12N\n" +
 	"\x0fpartition_state\x18\x03 \x01(\x0e2%.quorate.controller.v1.PartitionStateR\x0epartitionState\x12K\n" +
 	"\x0ereplica_states\x18\x04 \x03(\v2$.quorate.controller.v1.ReplicaStatusR\rreplicaStates\x12:\n" +
-	"\x06damage\x18\x1e \x03(\v2\".quorate.metadata.v1.ReplicaDamageR\x06damage\"\x7f\n" +
+	"\x06damage\x18\x1e \x03(\v2\".quorate.metadata.v1.ReplicaDamageR\x06damage\x12'\n" +
+	"\x0fawaited_brokers\x18\n" +
+	" \x03(\x05R\x0eawaitedBrokers\x121\n" +
+	"\x06losses\x18\v \x03(\v2\x19.quorate.metadata.v1.LossR\x06losses\"\x7f\n" +
 	"\rReplicaStatus\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x129\n" +
 	"\x05state\x18\x02 \x01(\x0e2#.quorate.controller.v1.ReplicaStateR\x05state\x12\x16\n" +
@@ -4293,21 +4314,22 @@ var file_controller_v1_reader_proto_goTypes = []any{
 	(*CheckAccessResponse)(nil),       // 58: quorate.controller.v1.CheckAccessResponse
 	(*v1.Partition)(nil),              // 59: quorate.metadata.v1.Partition
 	(*v1.ReplicaDamage)(nil),          // 60: quorate.metadata.v1.ReplicaDamage
-	(*v1.OffsetRange)(nil),            // 61: quorate.metadata.v1.OffsetRange
-	(*EntryFrame)(nil),                // 62: quorate.controller.v1.EntryFrame
-	(v1.ChangeReason)(0),              // 63: quorate.metadata.v1.ChangeReason
-	(*v1.Cause)(nil),                  // 64: quorate.metadata.v1.Cause
-	(*v1.BrokerIds)(nil),              // 65: quorate.metadata.v1.BrokerIds
-	(*v1.RegisterBroker)(nil),         // 66: quorate.metadata.v1.RegisterBroker
-	(v1.ResourceType)(0),              // 67: quorate.metadata.v1.ResourceType
-	(*Error)(nil),                     // 68: quorate.controller.v1.Error
-	(*ActiveController)(nil),          // 69: quorate.controller.v1.ActiveController
-	(*v1.RemovedController)(nil),      // 70: quorate.metadata.v1.RemovedController
-	(*AclFilter)(nil),                 // 71: quorate.controller.v1.AclFilter
-	(*v1.Acl)(nil),                    // 72: quorate.metadata.v1.Acl
-	(v1.ScramMechanism)(0),            // 73: quorate.metadata.v1.ScramMechanism
-	(v1.AclOperation)(0),              // 74: quorate.metadata.v1.AclOperation
-	(v1.AclResourceType)(0),           // 75: quorate.metadata.v1.AclResourceType
+	(*v1.Loss)(nil),                   // 61: quorate.metadata.v1.Loss
+	(*v1.OffsetRange)(nil),            // 62: quorate.metadata.v1.OffsetRange
+	(*EntryFrame)(nil),                // 63: quorate.controller.v1.EntryFrame
+	(v1.ChangeReason)(0),              // 64: quorate.metadata.v1.ChangeReason
+	(*v1.Cause)(nil),                  // 65: quorate.metadata.v1.Cause
+	(*v1.BrokerIds)(nil),              // 66: quorate.metadata.v1.BrokerIds
+	(*v1.RegisterBroker)(nil),         // 67: quorate.metadata.v1.RegisterBroker
+	(v1.ResourceType)(0),              // 68: quorate.metadata.v1.ResourceType
+	(*Error)(nil),                     // 69: quorate.controller.v1.Error
+	(*ActiveController)(nil),          // 70: quorate.controller.v1.ActiveController
+	(*v1.RemovedController)(nil),      // 71: quorate.metadata.v1.RemovedController
+	(*AclFilter)(nil),                 // 72: quorate.controller.v1.AclFilter
+	(*v1.Acl)(nil),                    // 73: quorate.metadata.v1.Acl
+	(v1.ScramMechanism)(0),            // 74: quorate.metadata.v1.ScramMechanism
+	(v1.AclOperation)(0),              // 75: quorate.metadata.v1.AclOperation
+	(v1.AclResourceType)(0),           // 76: quorate.metadata.v1.AclResourceType
 }
 var file_controller_v1_reader_proto_depIdxs = []int32{
 	4,  // 0: quorate.controller.v1.DescribeTopicsRequest.options:type_name -> quorate.controller.v1.ReadOptions
@@ -4318,97 +4340,98 @@ var file_controller_v1_reader_proto_depIdxs = []int32{
 	0,  // 5: quorate.controller.v1.PartitionDescription.partition_state:type_name -> quorate.controller.v1.PartitionState
 	10, // 6: quorate.controller.v1.PartitionDescription.replica_states:type_name -> quorate.controller.v1.ReplicaStatus
 	60, // 7: quorate.controller.v1.PartitionDescription.damage:type_name -> quorate.metadata.v1.ReplicaDamage
-	1,  // 8: quorate.controller.v1.ReplicaStatus.state:type_name -> quorate.controller.v1.ReplicaState
-	4,  // 9: quorate.controller.v1.DescribeFeaturesRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	13, // 10: quorate.controller.v1.DescribeFeaturesResponse.features:type_name -> quorate.controller.v1.FeatureDescription
-	14, // 11: quorate.controller.v1.FeatureDescription.nodes:type_name -> quorate.controller.v1.FeatureSupport
-	4,  // 12: quorate.controller.v1.ListDeletionsRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	17, // 13: quorate.controller.v1.ListDeletionsResponse.topics:type_name -> quorate.controller.v1.DeletingTopic
-	10, // 14: quorate.controller.v1.DeletingTopic.replicas:type_name -> quorate.controller.v1.ReplicaStatus
-	4,  // 15: quorate.controller.v1.CheckStopRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	20, // 16: quorate.controller.v1.CheckStopResponse.harms:type_name -> quorate.controller.v1.StopHarm
-	61, // 17: quorate.controller.v1.StopHarm.last_copy:type_name -> quorate.metadata.v1.OffsetRange
-	4,  // 18: quorate.controller.v1.ReadLogRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	62, // 19: quorate.controller.v1.ReadLogResponse.entry:type_name -> quorate.controller.v1.EntryFrame
-	23, // 20: quorate.controller.v1.ReadLogResponse.gap:type_name -> quorate.controller.v1.HistoryGap
-	4,  // 21: quorate.controller.v1.ReadHistoryRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	26, // 22: quorate.controller.v1.ReadHistoryResponse.head:type_name -> quorate.controller.v1.HistoryHead
-	28, // 23: quorate.controller.v1.ReadHistoryResponse.event:type_name -> quorate.controller.v1.PartitionEvent
-	23, // 24: quorate.controller.v1.ReadHistoryResponse.gap:type_name -> quorate.controller.v1.HistoryGap
-	27, // 25: quorate.controller.v1.HistoryHead.former:type_name -> quorate.controller.v1.FormerTopic
-	2,  // 26: quorate.controller.v1.PartitionEvent.kind:type_name -> quorate.controller.v1.PartitionEventKind
-	30, // 27: quorate.controller.v1.PartitionEvent.changes:type_name -> quorate.controller.v1.FieldChange
-	63, // 28: quorate.controller.v1.PartitionEvent.reason:type_name -> quorate.metadata.v1.ChangeReason
-	64, // 29: quorate.controller.v1.PartitionEvent.cause:type_name -> quorate.metadata.v1.Cause
-	29, // 30: quorate.controller.v1.PartitionEvent.replica_states:type_name -> quorate.controller.v1.ReplicaTransition
-	31, // 31: quorate.controller.v1.FieldChange.old:type_name -> quorate.controller.v1.HistoryValue
-	31, // 32: quorate.controller.v1.FieldChange.new:type_name -> quorate.controller.v1.HistoryValue
-	65, // 33: quorate.controller.v1.HistoryValue.ids:type_name -> quorate.metadata.v1.BrokerIds
-	4,  // 34: quorate.controller.v1.ListBrokersRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	34, // 35: quorate.controller.v1.ListBrokersResponse.brokers:type_name -> quorate.controller.v1.BrokerDescription
-	66, // 36: quorate.controller.v1.BrokerDescription.registration:type_name -> quorate.metadata.v1.RegisterBroker
-	4,  // 37: quorate.controller.v1.ListReassignmentsRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	37, // 38: quorate.controller.v1.ListReassignmentsResponse.reassignments:type_name -> quorate.controller.v1.Reassignment
-	59, // 39: quorate.controller.v1.Reassignment.state:type_name -> quorate.metadata.v1.Partition
-	4,  // 40: quorate.controller.v1.DescribeConfigsRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	39, // 41: quorate.controller.v1.DescribeConfigsRequest.resources:type_name -> quorate.controller.v1.ConfigResource
-	67, // 42: quorate.controller.v1.ConfigResource.type:type_name -> quorate.metadata.v1.ResourceType
-	41, // 43: quorate.controller.v1.DescribeConfigsResponse.resources:type_name -> quorate.controller.v1.ConfigResourceDescription
-	67, // 44: quorate.controller.v1.ConfigResourceDescription.type:type_name -> quorate.metadata.v1.ResourceType
-	68, // 45: quorate.controller.v1.ConfigResourceDescription.error:type_name -> quorate.controller.v1.Error
-	42, // 46: quorate.controller.v1.ConfigResourceDescription.configs:type_name -> quorate.controller.v1.EffectiveConfig
-	3,  // 47: quorate.controller.v1.EffectiveConfig.source:type_name -> quorate.controller.v1.ConfigSource
-	4,  // 48: quorate.controller.v1.DumpImageRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	69, // 49: quorate.controller.v1.NodeStatusResponse.active_controller:type_name -> quorate.controller.v1.ActiveController
-	49, // 50: quorate.controller.v1.NodeStatusResponse.members:type_name -> quorate.controller.v1.QuorumMember
-	70, // 51: quorate.controller.v1.NodeStatusResponse.removed:type_name -> quorate.metadata.v1.RemovedController
-	48, // 52: quorate.controller.v1.NodeStatusResponse.changes:type_name -> quorate.controller.v1.QuorumChange
-	47, // 53: quorate.controller.v1.NodeStatusResponse.listeners:type_name -> quorate.controller.v1.ListenerStatus
-	4,  // 54: quorate.controller.v1.DescribeAclsRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	71, // 55: quorate.controller.v1.DescribeAclsRequest.filter:type_name -> quorate.controller.v1.AclFilter
-	72, // 56: quorate.controller.v1.DescribeAclsResponse.acls:type_name -> quorate.metadata.v1.Acl
-	4,  // 57: quorate.controller.v1.ListUsersRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	56, // 58: quorate.controller.v1.ListUsersResponse.credentials:type_name -> quorate.controller.v1.CredentialDescription
-	73, // 59: quorate.controller.v1.CredentialDescription.mechanism:type_name -> quorate.metadata.v1.ScramMechanism
-	4,  // 60: quorate.controller.v1.CheckAccessRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	74, // 61: quorate.controller.v1.CheckAccessRequest.operation:type_name -> quorate.metadata.v1.AclOperation
-	75, // 62: quorate.controller.v1.CheckAccessRequest.resource_type:type_name -> quorate.metadata.v1.AclResourceType
-	72, // 63: quorate.controller.v1.CheckAccessResponse.acl:type_name -> quorate.metadata.v1.Acl
-	5,  // 64: quorate.controller.v1.ReaderApi.DescribeTopics:input_type -> quorate.controller.v1.DescribeTopicsRequest
-	32, // 65: quorate.controller.v1.ReaderApi.ListBrokers:input_type -> quorate.controller.v1.ListBrokersRequest
-	35, // 66: quorate.controller.v1.ReaderApi.ListReassignments:input_type -> quorate.controller.v1.ListReassignmentsRequest
-	38, // 67: quorate.controller.v1.ReaderApi.DescribeConfigs:input_type -> quorate.controller.v1.DescribeConfigsRequest
-	11, // 68: quorate.controller.v1.ReaderApi.DescribeFeatures:input_type -> quorate.controller.v1.DescribeFeaturesRequest
-	15, // 69: quorate.controller.v1.ReaderApi.ListDeletions:input_type -> quorate.controller.v1.ListDeletionsRequest
-	18, // 70: quorate.controller.v1.ReaderApi.CheckStop:input_type -> quorate.controller.v1.CheckStopRequest
-	21, // 71: quorate.controller.v1.ReaderApi.ReadLog:input_type -> quorate.controller.v1.ReadLogRequest
-	24, // 72: quorate.controller.v1.ReaderApi.ReadHistory:input_type -> quorate.controller.v1.ReadHistoryRequest
-	43, // 73: quorate.controller.v1.ReaderApi.DumpImage:input_type -> quorate.controller.v1.DumpImageRequest
-	45, // 74: quorate.controller.v1.ReaderApi.NodeStatus:input_type -> quorate.controller.v1.NodeStatusRequest
-	50, // 75: quorate.controller.v1.ReaderApi.WaitMetadata:input_type -> quorate.controller.v1.WaitMetadataRequest
-	52, // 76: quorate.controller.v1.ReaderApi.DescribeAcls:input_type -> quorate.controller.v1.DescribeAclsRequest
-	54, // 77: quorate.controller.v1.ReaderApi.ListUsers:input_type -> quorate.controller.v1.ListUsersRequest
-	57, // 78: quorate.controller.v1.ReaderApi.CheckAccess:input_type -> quorate.controller.v1.CheckAccessRequest
-	6,  // 79: quorate.controller.v1.ReaderApi.DescribeTopics:output_type -> quorate.controller.v1.DescribeTopicsResponse
-	33, // 80: quorate.controller.v1.ReaderApi.ListBrokers:output_type -> quorate.controller.v1.ListBrokersResponse
-	36, // 81: quorate.controller.v1.ReaderApi.ListReassignments:output_type -> quorate.controller.v1.ListReassignmentsResponse
-	40, // 82: quorate.controller.v1.ReaderApi.DescribeConfigs:output_type -> quorate.controller.v1.DescribeConfigsResponse
-	12, // 83: quorate.controller.v1.ReaderApi.DescribeFeatures:output_type -> quorate.controller.v1.DescribeFeaturesResponse
-	16, // 84: quorate.controller.v1.ReaderApi.ListDeletions:output_type -> quorate.controller.v1.ListDeletionsResponse
-	19, // 85: quorate.controller.v1.ReaderApi.CheckStop:output_type -> quorate.controller.v1.CheckStopResponse
-	22, // 86: quorate.controller.v1.ReaderApi.ReadLog:output_type -> quorate.controller.v1.ReadLogResponse
-	25, // 87: quorate.controller.v1.ReaderApi.ReadHistory:output_type -> quorate.controller.v1.ReadHistoryResponse
-	44, // 88: quorate.controller.v1.ReaderApi.DumpImage:output_type -> quorate.controller.v1.DumpImageResponse
-	46, // 89: quorate.controller.v1.ReaderApi.NodeStatus:output_type -> quorate.controller.v1.NodeStatusResponse
-	51, // 90: quorate.controller.v1.ReaderApi.WaitMetadata:output_type -> quorate.controller.v1.WaitMetadataResponse
-	53, // 91: quorate.controller.v1.ReaderApi.DescribeAcls:output_type -> quorate.controller.v1.DescribeAclsResponse
-	55, // 92: quorate.controller.v1.ReaderApi.ListUsers:output_type -> quorate.controller.v1.ListUsersResponse
-	58, // 93: quorate.controller.v1.ReaderApi.CheckAccess:output_type -> quorate.controller.v1.CheckAccessResponse
-	79, // [79:94] is the sub-list for method output_type
-	64, // [64:79] is the sub-list for method input_type
-	64, // [64:64] is the sub-list for extension type_name
-	64, // [64:64] is the sub-list for extension extendee
-	0,  // [0:64] is the sub-list for field type_name
+	61, // 8: quorate.controller.v1.PartitionDescription.losses:type_name -> quorate.metadata.v1.Loss
+	1,  // 9: quorate.controller.v1.ReplicaStatus.state:type_name -> quorate.controller.v1.ReplicaState
+	4,  // 10: quorate.controller.v1.DescribeFeaturesRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	13, // 11: quorate.controller.v1.DescribeFeaturesResponse.features:type_name -> quorate.controller.v1.FeatureDescription
+	14, // 12: quorate.controller.v1.FeatureDescription.nodes:type_name -> quorate.controller.v1.FeatureSupport
+	4,  // 13: quorate.controller.v1.ListDeletionsRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	17, // 14: quorate.controller.v1.ListDeletionsResponse.topics:type_name -> quorate.controller.v1.DeletingTopic
+	10, // 15: quorate.controller.v1.DeletingTopic.replicas:type_name -> quorate.controller.v1.ReplicaStatus
+	4,  // 16: quorate.controller.v1.CheckStopRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	20, // 17: quorate.controller.v1.CheckStopResponse.harms:type_name -> quorate.controller.v1.StopHarm
+	62, // 18: quorate.controller.v1.StopHarm.last_copy:type_name -> quorate.metadata.v1.OffsetRange
+	4,  // 19: quorate.controller.v1.ReadLogRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	63, // 20: quorate.controller.v1.ReadLogResponse.entry:type_name -> quorate.controller.v1.EntryFrame
+	23, // 21: quorate.controller.v1.ReadLogResponse.gap:type_name -> quorate.controller.v1.HistoryGap
+	4,  // 22: quorate.controller.v1.ReadHistoryRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	26, // 23: quorate.controller.v1.ReadHistoryResponse.head:type_name -> quorate.controller.v1.HistoryHead
+	28, // 24: quorate.controller.v1.ReadHistoryResponse.event:type_name -> quorate.controller.v1.PartitionEvent
+	23, // 25: quorate.controller.v1.ReadHistoryResponse.gap:type_name -> quorate.controller.v1.HistoryGap
+	27, // 26: quorate.controller.v1.HistoryHead.former:type_name -> quorate.controller.v1.FormerTopic
+	2,  // 27: quorate.controller.v1.PartitionEvent.kind:type_name -> quorate.controller.v1.PartitionEventKind
+	30, // 28: quorate.controller.v1.PartitionEvent.changes:type_name -> quorate.controller.v1.FieldChange
+	64, // 29: quorate.controller.v1.PartitionEvent.reason:type_name -> quorate.metadata.v1.ChangeReason
+	65, // 30: quorate.controller.v1.PartitionEvent.cause:type_name -> quorate.metadata.v1.Cause
+	29, // 31: quorate.controller.v1.PartitionEvent.replica_states:type_name -> quorate.controller.v1.ReplicaTransition
+	31, // 32: quorate.controller.v1.FieldChange.old:type_name -> quorate.controller.v1.HistoryValue
+	31, // 33: quorate.controller.v1.FieldChange.new:type_name -> quorate.controller.v1.HistoryValue
+	66, // 34: quorate.controller.v1.HistoryValue.ids:type_name -> quorate.metadata.v1.BrokerIds
+	4,  // 35: quorate.controller.v1.ListBrokersRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	34, // 36: quorate.controller.v1.ListBrokersResponse.brokers:type_name -> quorate.controller.v1.BrokerDescription
+	67, // 37: quorate.controller.v1.BrokerDescription.registration:type_name -> quorate.metadata.v1.RegisterBroker
+	4,  // 38: quorate.controller.v1.ListReassignmentsRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	37, // 39: quorate.controller.v1.ListReassignmentsResponse.reassignments:type_name -> quorate.controller.v1.Reassignment
+	59, // 40: quorate.controller.v1.Reassignment.state:type_name -> quorate.metadata.v1.Partition
+	4,  // 41: quorate.controller.v1.DescribeConfigsRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	39, // 42: quorate.controller.v1.DescribeConfigsRequest.resources:type_name -> quorate.controller.v1.ConfigResource
+	68, // 43: quorate.controller.v1.ConfigResource.type:type_name -> quorate.metadata.v1.ResourceType
+	41, // 44: quorate.controller.v1.DescribeConfigsResponse.resources:type_name -> quorate.controller.v1.ConfigResourceDescription
+	68, // 45: quorate.controller.v1.ConfigResourceDescription.type:type_name -> quorate.metadata.v1.ResourceType
+	69, // 46: quorate.controller.v1.ConfigResourceDescription.error:type_name -> quorate.controller.v1.Error
+	42, // 47: quorate.controller.v1.ConfigResourceDescription.configs:type_name -> quorate.controller.v1.EffectiveConfig
+	3,  // 48: quorate.controller.v1.EffectiveConfig.source:type_name -> quorate.controller.v1.ConfigSource
+	4,  // 49: quorate.controller.v1.DumpImageRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	70, // 50: quorate.controller.v1.NodeStatusResponse.active_controller:type_name -> quorate.controller.v1.ActiveController
+	49, // 51: quorate.controller.v1.NodeStatusResponse.members:type_name -> quorate.controller.v1.QuorumMember
+	71, // 52: quorate.controller.v1.NodeStatusResponse.removed:type_name -> quorate.metadata.v1.RemovedController
+	48, // 53: quorate.controller.v1.NodeStatusResponse.changes:type_name -> quorate.controller.v1.QuorumChange
+	47, // 54: quorate.controller.v1.NodeStatusResponse.listeners:type_name -> quorate.controller.v1.ListenerStatus
+	4,  // 55: quorate.controller.v1.DescribeAclsRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	72, // 56: quorate.controller.v1.DescribeAclsRequest.filter:type_name -> quorate.controller.v1.AclFilter
+	73, // 57: quorate.controller.v1.DescribeAclsResponse.acls:type_name -> quorate.metadata.v1.Acl
+	4,  // 58: quorate.controller.v1.ListUsersRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	56, // 59: quorate.controller.v1.ListUsersResponse.credentials:type_name -> quorate.controller.v1.CredentialDescription
+	74, // 60: quorate.controller.v1.CredentialDescription.mechanism:type_name -> quorate.metadata.v1.ScramMechanism
+	4,  // 61: quorate.controller.v1.CheckAccessRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	75, // 62: quorate.controller.v1.CheckAccessRequest.operation:type_name -> quorate.metadata.v1.AclOperation
+	76, // 63: quorate.controller.v1.CheckAccessRequest.resource_type:type_name -> quorate.metadata.v1.AclResourceType
+	73, // 64: quorate.controller.v1.CheckAccessResponse.acl:type_name -> quorate.metadata.v1.Acl
+	5,  // 65: quorate.controller.v1.ReaderApi.DescribeTopics:input_type -> quorate.controller.v1.DescribeTopicsRequest
+	32, // 66: quorate.controller.v1.ReaderApi.ListBrokers:input_type -> quorate.controller.v1.ListBrokersRequest
+	35, // 67: quorate.controller.v1.ReaderApi.ListReassignments:input_type -> quorate.controller.v1.ListReassignmentsRequest
+	38, // 68: quorate.controller.v1.ReaderApi.DescribeConfigs:input_type -> quorate.controller.v1.DescribeConfigsRequest
+	11, // 69: quorate.controller.v1.ReaderApi.DescribeFeatures:input_type -> quorate.controller.v1.DescribeFeaturesRequest
+	15, // 70: quorate.controller.v1.ReaderApi.ListDeletions:input_type -> quorate.controller.v1.ListDeletionsRequest
+	18, // 71: quorate.controller.v1.ReaderApi.CheckStop:input_type -> quorate.controller.v1.CheckStopRequest
+	21, // 72: quorate.controller.v1.ReaderApi.ReadLog:input_type -> quorate.controller.v1.ReadLogRequest
+	24, // 73: quorate.controller.v1.ReaderApi.ReadHistory:input_type -> quorate.controller.v1.ReadHistoryRequest
+	43, // 74: quorate.controller.v1.ReaderApi.DumpImage:input_type -> quorate.controller.v1.DumpImageRequest
+	45, // 75: quorate.controller.v1.ReaderApi.NodeStatus:input_type -> quorate.controller.v1.NodeStatusRequest
+	50, // 76: quorate.controller.v1.ReaderApi.WaitMetadata:input_type -> quorate.controller.v1.WaitMetadataRequest
+	52, // 77: quorate.controller.v1.ReaderApi.DescribeAcls:input_type -> quorate.controller.v1.DescribeAclsRequest
+	54, // 78: quorate.controller.v1.ReaderApi.ListUsers:input_type -> quorate.controller.v1.ListUsersRequest
+	57, // 79: quorate.controller.v1.ReaderApi.CheckAccess:input_type -> quorate.controller.v1.CheckAccessRequest
+	6,  // 80: quorate.controller.v1.ReaderApi.DescribeTopics:output_type -> quorate.controller.v1.DescribeTopicsResponse
+	33, // 81: quorate.controller.v1.ReaderApi.ListBrokers:output_type -> quorate.controller.v1.ListBrokersResponse
+	36, // 82: quorate.controller.v1.ReaderApi.ListReassignments:output_type -> quorate.controller.v1.ListReassignmentsResponse
+	40, // 83: quorate.controller.v1.ReaderApi.DescribeConfigs:output_type -> quorate.controller.v1.DescribeConfigsResponse
+	12, // 84: quorate.controller.v1.ReaderApi.DescribeFeatures:output_type -> quorate.controller.v1.DescribeFeaturesResponse
+	16, // 85: quorate.controller.v1.ReaderApi.ListDeletions:output_type -> quorate.controller.v1.ListDeletionsResponse
+	19, // 86: quorate.controller.v1.ReaderApi.CheckStop:output_type -> quorate.controller.v1.CheckStopResponse
+	22, // 87: quorate.controller.v1.ReaderApi.ReadLog:output_type -> quorate.controller.v1.ReadLogResponse
+	25, // 88: quorate.controller.v1.ReaderApi.ReadHistory:output_type -> quorate.controller.v1.ReadHistoryResponse
+	44, // 89: quorate.controller.v1.ReaderApi.DumpImage:output_type -> quorate.controller.v1.DumpImageResponse
+	46, // 90: quorate.controller.v1.ReaderApi.NodeStatus:output_type -> quorate.controller.v1.NodeStatusResponse
+	51, // 91: quorate.controller.v1.ReaderApi.WaitMetadata:output_type -> quorate.controller.v1.WaitMetadataResponse
+	53, // 92: quorate.controller.v1.ReaderApi.DescribeAcls:output_type -> quorate.controller.v1.DescribeAclsResponse
+	55, // 93: quorate.controller.v1.ReaderApi.ListUsers:output_type -> quorate.controller.v1.ListUsersResponse
+	58, // 94: quorate.controller.v1.ReaderApi.CheckAccess:output_type -> quorate.controller.v1.CheckAccessResponse
+	80, // [80:95] is the sub-list for method output_type
+	65, // [65:80] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_controller_v1_reader_proto_init() }

@@ -35,7 +35,7 @@ const (
 	StopKind_STOP_KIND_CLEAN StopKind = 2
 	// The process crashed but the machine did not, so no written data is lost.
 	StopKind_STOP_KIND_PROCESS_CRASH StopKind = 3
-	// The machine crashed, so data that was not synced may be lost.
+	// The machine crashed or the file system was mounted again, so data that was not synced may be lost.
 	StopKind_STOP_KIND_MACHINE_CRASH StopKind = 4
 )
 
@@ -119,6 +119,8 @@ const (
 	ChangeReason_CHANGE_REASON_DAMAGE ChangeReason = 23
 	// The level of a feature changed.
 	ChangeReason_CHANGE_REASON_FEATURE ChangeReason = 19
+	// The controller compared the logs of all replicas and elected the most complete one (KIP-966).
+	ChangeReason_CHANGE_REASON_UNCLEAN_RECOVERY ChangeReason = 20
 )
 
 // Enum value maps for ChangeReason.
@@ -145,6 +147,7 @@ var (
 		18: "CHANGE_REASON_CONFIG",
 		23: "CHANGE_REASON_DAMAGE",
 		19: "CHANGE_REASON_FEATURE",
+		20: "CHANGE_REASON_UNCLEAN_RECOVERY",
 	}
 	ChangeReason_value = map[string]int32{
 		"CHANGE_REASON_UNSPECIFIED":            0,
@@ -168,6 +171,7 @@ var (
 		"CHANGE_REASON_CONFIG":                 18,
 		"CHANGE_REASON_DAMAGE":                 23,
 		"CHANGE_REASON_FEATURE":                19,
+		"CHANGE_REASON_UNCLEAN_RECOVERY":       20,
 	}
 )
 
@@ -331,6 +335,8 @@ type Record struct {
 	//	*Record_RemoveScramCredential
 	//	*Record_ClusterSecret
 	//	*Record_ClientQuota
+	//	*Record_Loss
+	//	*Record_LossesConfirmed
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -589,6 +595,24 @@ func (x *Record) GetClientQuota() *ClientQuota {
 	return nil
 }
 
+func (x *Record) GetLoss() *Loss {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_Loss); ok {
+			return x.Loss
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetLossesConfirmed() *LossesConfirmed {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_LossesConfirmed); ok {
+			return x.LossesConfirmed
+		}
+	}
+	return nil
+}
+
 type isRecord_Kind interface {
 	isRecord_Kind()
 }
@@ -689,6 +713,14 @@ type Record_ClientQuota struct {
 	ClientQuota *ClientQuota `protobuf:"bytes,27,opt,name=client_quota,json=clientQuota,proto3,oneof"`
 }
 
+type Record_Loss struct {
+	Loss *Loss `protobuf:"bytes,28,opt,name=loss,proto3,oneof"`
+}
+
+type Record_LossesConfirmed struct {
+	LossesConfirmed *LossesConfirmed `protobuf:"bytes,29,opt,name=losses_confirmed,json=lossesConfirmed,proto3,oneof"`
+}
+
 func (*Record_RegisterBroker) isRecord_Kind() {}
 
 func (*Record_BrokerRegistrationChange) isRecord_Kind() {}
@@ -736,6 +768,10 @@ func (*Record_RemoveScramCredential) isRecord_Kind() {}
 func (*Record_ClusterSecret) isRecord_Kind() {}
 
 func (*Record_ClientQuota) isRecord_Kind() {}
+
+func (*Record_Loss) isRecord_Kind() {}
+
+func (*Record_LossesConfirmed) isRecord_Kind() {}
 
 // Listener is an address of a node.
 type Listener struct {
@@ -899,8 +935,12 @@ type RegisterBroker struct {
 	// Metadata offset of the record that started the controlled shutdown. Absent if no controlled shutdown is in
 	// progress.
 	ControlledShutdownOffset *int64 `protobuf:"varint,15,opt,name=controlled_shutdown_offset,json=controlledShutdownOffset,proto3,oneof" json:"controlled_shutdown_offset,omitempty"`
-	unknownFields            protoimpl.UnknownFields
-	sizeCache                protoimpl.SizeCache
+	// The logs in the data directory are not those of the previous incarnation: the directory is replaced or an old copy.
+	// The broker notes this in the directory before it is unfenced, and unfencing clears the field. It needs level 3 of
+	// metadata.version.
+	ForeignLogs   bool `protobuf:"varint,16,opt,name=foreign_logs,json=foreignLogs,proto3" json:"foreign_logs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RegisterBroker) Reset() {
@@ -1036,6 +1076,13 @@ func (x *RegisterBroker) GetControlledShutdownOffset() int64 {
 		return *x.ControlledShutdownOffset
 	}
 	return 0
+}
+
+func (x *RegisterBroker) GetForeignLogs() bool {
+	if x != nil {
+		return x.ForeignLogs
+	}
+	return false
 }
 
 // BrokerRegistrationChange updates a registration. Absent fields keep their values.
@@ -2391,7 +2438,7 @@ var File_metadata_v1_record_proto protoreflect.FileDescriptor
 
 const file_metadata_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"\x18metadata/v1/record.proto\x12\x13quorate.metadata.v1\x1a\x18metadata/v1/damage.proto\x1a\x1ametadata/v1/security.proto\"\xd5\x0e\n" +
+	"\x18metadata/v1/record.proto\x12\x13quorate.metadata.v1\x1a\x18metadata/v1/damage.proto\x1a\x16metadata/v1/loss.proto\x1a\x1ametadata/v1/security.proto\"\xd9\x0f\n" +
 	"\x06Record\x12N\n" +
 	"\x0fregister_broker\x18\x01 \x01(\v2#.quorate.metadata.v1.RegisterBrokerH\x00R\x0eregisterBroker\x12m\n" +
 	"\x1abroker_registration_change\x18\x02 \x01(\v2-.quorate.metadata.v1.BrokerRegistrationChangeH\x00R\x18brokerRegistrationChange\x12T\n" +
@@ -2418,7 +2465,9 @@ const file_metadata_v1_record_proto_rawDesc = "" +
 	"\x10scram_credential\x18\x18 \x01(\v2$.quorate.metadata.v1.ScramCredentialH\x00R\x0fscramCredential\x12d\n" +
 	"\x17remove_scram_credential\x18\x19 \x01(\v2*.quorate.metadata.v1.RemoveScramCredentialH\x00R\x15removeScramCredential\x12K\n" +
 	"\x0ecluster_secret\x18\x1a \x01(\v2\".quorate.metadata.v1.ClusterSecretH\x00R\rclusterSecret\x12E\n" +
-	"\fclient_quota\x18\x1b \x01(\v2 .quorate.metadata.v1.ClientQuotaH\x00R\vclientQuotaB\x06\n" +
+	"\fclient_quota\x18\x1b \x01(\v2 .quorate.metadata.v1.ClientQuotaH\x00R\vclientQuota\x12/\n" +
+	"\x04loss\x18\x1c \x01(\v2\x19.quorate.metadata.v1.LossH\x00R\x04loss\x12Q\n" +
+	"\x10losses_confirmed\x18\x1d \x01(\v2$.quorate.metadata.v1.LossesConfirmedH\x00R\x0flossesConfirmedB\x06\n" +
 	"\x04kind\"s\n" +
 	"\bListener\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -2428,7 +2477,7 @@ const file_metadata_v1_record_proto_rawDesc = "" +
 	"\fFeatureRange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03min\x18\x02 \x01(\x05R\x03min\x12\x10\n" +
-	"\x03max\x18\x03 \x01(\x05R\x03max\"\xf3\x05\n" +
+	"\x03max\x18\x03 \x01(\x05R\x03max\"\x96\x06\n" +
 	"\x0eRegisterBroker\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12%\n" +
 	"\x0eincarnation_id\x18\x02 \x01(\fR\rincarnationId\x12!\n" +
@@ -2445,7 +2494,8 @@ const file_metadata_v1_record_proto_rawDesc = "" +
 	"\rlost_replicas\x18\f \x01(\x05R\flostReplicas\x12/\n" +
 	"\x13registration_offset\x18\r \x01(\x03R\x12registrationOffset\x12$\n" +
 	"\x0estate_since_ms\x18\x0e \x01(\x03R\fstateSinceMs\x12A\n" +
-	"\x1acontrolled_shutdown_offset\x18\x0f \x01(\x03H\x02R\x18controlledShutdownOffset\x88\x01\x01B\a\n" +
+	"\x1acontrolled_shutdown_offset\x18\x0f \x01(\x03H\x02R\x18controlledShutdownOffset\x88\x01\x01\x12!\n" +
+	"\fforeign_logs\x18\x10 \x01(\bR\vforeignLogsB\a\n" +
 	"\x05_rackB\x18\n" +
 	"\x16_previous_broker_epochB\x1d\n" +
 	"\x1b_controlled_shutdown_offset\"\xb9\x02\n" +
@@ -2565,7 +2615,7 @@ const file_metadata_v1_record_proto_rawDesc = "" +
 	"\x13STOP_KIND_NEVER_RAN\x10\x01\x12\x13\n" +
 	"\x0fSTOP_KIND_CLEAN\x10\x02\x12\x1b\n" +
 	"\x17STOP_KIND_PROCESS_CRASH\x10\x03\x12\x1b\n" +
-	"\x17STOP_KIND_MACHINE_CRASH\x10\x04*\xa2\x05\n" +
+	"\x17STOP_KIND_MACHINE_CRASH\x10\x04*\xc6\x05\n" +
 	"\fChangeReason\x12\x1d\n" +
 	"\x19CHANGE_REASON_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CHANGE_REASON_LAG\x10\x01\x12\x1b\n" +
@@ -2588,7 +2638,8 @@ const file_metadata_v1_record_proto_rawDesc = "" +
 	"\x17CHANGE_REASON_RECOVERED\x10\x11\x12\x18\n" +
 	"\x14CHANGE_REASON_CONFIG\x10\x12\x12\x18\n" +
 	"\x14CHANGE_REASON_DAMAGE\x10\x17\x12\x19\n" +
-	"\x15CHANGE_REASON_FEATURE\x10\x13*\x87\x01\n" +
+	"\x15CHANGE_REASON_FEATURE\x10\x13\x12\"\n" +
+	"\x1eCHANGE_REASON_UNCLEAN_RECOVERY\x10\x14*\x87\x01\n" +
 	"\x13LeaderRecoveryState\x12%\n" +
 	"!LEADER_RECOVERY_STATE_UNSPECIFIED\x10\x00\x12#\n" +
 	"\x1fLEADER_RECOVERY_STATE_RECOVERED\x10\x01\x12$\n" +
@@ -2648,6 +2699,8 @@ var file_metadata_v1_record_proto_goTypes = []any{
 	(*RemoveScramCredential)(nil),    // 31: quorate.metadata.v1.RemoveScramCredential
 	(*ClusterSecret)(nil),            // 32: quorate.metadata.v1.ClusterSecret
 	(*ClientQuota)(nil),              // 33: quorate.metadata.v1.ClientQuota
+	(*Loss)(nil),                     // 34: quorate.metadata.v1.Loss
+	(*LossesConfirmed)(nil),          // 35: quorate.metadata.v1.LossesConfirmed
 }
 var file_metadata_v1_record_proto_depIdxs = []int32{
 	7,  // 0: quorate.metadata.v1.Record.register_broker:type_name -> quorate.metadata.v1.RegisterBroker
@@ -2674,30 +2727,32 @@ var file_metadata_v1_record_proto_depIdxs = []int32{
 	31, // 21: quorate.metadata.v1.Record.remove_scram_credential:type_name -> quorate.metadata.v1.RemoveScramCredential
 	32, // 22: quorate.metadata.v1.Record.cluster_secret:type_name -> quorate.metadata.v1.ClusterSecret
 	33, // 23: quorate.metadata.v1.Record.client_quota:type_name -> quorate.metadata.v1.ClientQuota
-	5,  // 24: quorate.metadata.v1.RegisterBroker.listeners:type_name -> quorate.metadata.v1.Listener
-	6,  // 25: quorate.metadata.v1.RegisterBroker.features:type_name -> quorate.metadata.v1.FeatureRange
-	0,  // 26: quorate.metadata.v1.RegisterBroker.stop_kind:type_name -> quorate.metadata.v1.StopKind
-	1,  // 27: quorate.metadata.v1.BrokerRegistrationChange.reason:type_name -> quorate.metadata.v1.ChangeReason
-	5,  // 28: quorate.metadata.v1.RegisterController.listeners:type_name -> quorate.metadata.v1.Listener
-	6,  // 29: quorate.metadata.v1.RegisterController.features:type_name -> quorate.metadata.v1.FeatureRange
-	2,  // 30: quorate.metadata.v1.Partition.leader_recovery_state:type_name -> quorate.metadata.v1.LeaderRecoveryState
-	15, // 31: quorate.metadata.v1.PartitionChange.leader:type_name -> quorate.metadata.v1.LeaderChange
-	14, // 32: quorate.metadata.v1.PartitionChange.isr:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 33: quorate.metadata.v1.PartitionChange.elr:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 34: quorate.metadata.v1.PartitionChange.last_known_elr:type_name -> quorate.metadata.v1.BrokerIds
-	2,  // 35: quorate.metadata.v1.PartitionChange.leader_recovery_state:type_name -> quorate.metadata.v1.LeaderRecoveryState
-	14, // 36: quorate.metadata.v1.PartitionChange.replicas:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 37: quorate.metadata.v1.PartitionChange.adding_replicas:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 38: quorate.metadata.v1.PartitionChange.removing_replicas:type_name -> quorate.metadata.v1.BrokerIds
-	14, // 39: quorate.metadata.v1.PartitionChange.original_replicas:type_name -> quorate.metadata.v1.BrokerIds
-	1,  // 40: quorate.metadata.v1.PartitionChange.reason:type_name -> quorate.metadata.v1.ChangeReason
-	18, // 41: quorate.metadata.v1.PendingDeletion.replicas:type_name -> quorate.metadata.v1.PendingReplica
-	3,  // 42: quorate.metadata.v1.Config.resource_type:type_name -> quorate.metadata.v1.ResourceType
-	43, // [43:43] is the sub-list for method output_type
-	43, // [43:43] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	34, // 24: quorate.metadata.v1.Record.loss:type_name -> quorate.metadata.v1.Loss
+	35, // 25: quorate.metadata.v1.Record.losses_confirmed:type_name -> quorate.metadata.v1.LossesConfirmed
+	5,  // 26: quorate.metadata.v1.RegisterBroker.listeners:type_name -> quorate.metadata.v1.Listener
+	6,  // 27: quorate.metadata.v1.RegisterBroker.features:type_name -> quorate.metadata.v1.FeatureRange
+	0,  // 28: quorate.metadata.v1.RegisterBroker.stop_kind:type_name -> quorate.metadata.v1.StopKind
+	1,  // 29: quorate.metadata.v1.BrokerRegistrationChange.reason:type_name -> quorate.metadata.v1.ChangeReason
+	5,  // 30: quorate.metadata.v1.RegisterController.listeners:type_name -> quorate.metadata.v1.Listener
+	6,  // 31: quorate.metadata.v1.RegisterController.features:type_name -> quorate.metadata.v1.FeatureRange
+	2,  // 32: quorate.metadata.v1.Partition.leader_recovery_state:type_name -> quorate.metadata.v1.LeaderRecoveryState
+	15, // 33: quorate.metadata.v1.PartitionChange.leader:type_name -> quorate.metadata.v1.LeaderChange
+	14, // 34: quorate.metadata.v1.PartitionChange.isr:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 35: quorate.metadata.v1.PartitionChange.elr:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 36: quorate.metadata.v1.PartitionChange.last_known_elr:type_name -> quorate.metadata.v1.BrokerIds
+	2,  // 37: quorate.metadata.v1.PartitionChange.leader_recovery_state:type_name -> quorate.metadata.v1.LeaderRecoveryState
+	14, // 38: quorate.metadata.v1.PartitionChange.replicas:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 39: quorate.metadata.v1.PartitionChange.adding_replicas:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 40: quorate.metadata.v1.PartitionChange.removing_replicas:type_name -> quorate.metadata.v1.BrokerIds
+	14, // 41: quorate.metadata.v1.PartitionChange.original_replicas:type_name -> quorate.metadata.v1.BrokerIds
+	1,  // 42: quorate.metadata.v1.PartitionChange.reason:type_name -> quorate.metadata.v1.ChangeReason
+	18, // 43: quorate.metadata.v1.PendingDeletion.replicas:type_name -> quorate.metadata.v1.PendingReplica
+	3,  // 44: quorate.metadata.v1.Config.resource_type:type_name -> quorate.metadata.v1.ResourceType
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_metadata_v1_record_proto_init() }
@@ -2706,6 +2761,7 @@ func file_metadata_v1_record_proto_init() {
 		return
 	}
 	file_metadata_v1_damage_proto_init()
+	file_metadata_v1_loss_proto_init()
 	file_metadata_v1_security_proto_init()
 	file_metadata_v1_record_proto_msgTypes[0].OneofWrappers = []any{
 		(*Record_RegisterBroker)(nil),
@@ -2732,6 +2788,8 @@ func file_metadata_v1_record_proto_init() {
 		(*Record_RemoveScramCredential)(nil),
 		(*Record_ClusterSecret)(nil),
 		(*Record_ClientQuota)(nil),
+		(*Record_Loss)(nil),
+		(*Record_LossesConfirmed)(nil),
 	}
 	file_metadata_v1_record_proto_msgTypes[3].OneofWrappers = []any{}
 	file_metadata_v1_record_proto_msgTypes[4].OneofWrappers = []any{}

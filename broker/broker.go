@@ -163,7 +163,7 @@ func (b *Broker) makeReplicas() (err error) {
 		TLS: b.cfg.TLS, Env: b.env, Logger: b.log,
 		Received: b.newest, Applied: b.applied, Position: b.kept,
 		Epoch: b.epoch, RegisteredIn: func() image.LineageNumber { return image.LineageNumber(b.registeredLineage.Load()) },
-		Submit: b.alter.Submit, ReportLost: b.reportLost, Fail: b.fail,
+		Submit: b.alter.Submit, ReportLost: b.reportLost, ReportUnsynced: b.reportUnsynced, Fail: b.fail,
 		Changed: func(id image.PartitionID) {
 			b.kafka.Notify(id)
 			b.groups.Notify(id)

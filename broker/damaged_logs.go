@@ -20,6 +20,22 @@ import (
 func (b *Broker) reportLost(ctx context.Context, damaged map[image.PartitionID]bool) error {
 	isWhole := func(id image.PartitionID) bool { return !damaged[id] }
 	isSettled := func(im *image.Image) bool { return len(replicas.Lost(im, b.cfg.ID, isWhole)) == 0 }
+	return b.amendUntil(ctx, isSettled, func(im *image.Image) *controllerpb.RegisterBrokerRequest { return b.registrationBy(im, isWhole) })
+}
+
+// reportUnsynced reports to the controller that the logs may have lost unsynced records, although the first registration
+// did not say so. The replicas leave the ISR and the ELR, and stay candidates of an unclean recovery.
+func (b *Broker) reportUnsynced(ctx context.Context) error {
+	isSettled := func(im *image.Image) bool { return !replicas.IsTrusted(im, b.cfg.ID) }
+	return b.amendUntil(ctx, isSettled, func(im *image.Image) *controllerpb.RegisterBrokerRequest {
+		r := b.registrationBy(im, func(image.PartitionID) bool { return true })
+		r.UnsyncedLost = true
+		return r
+	})
+}
+
+// amendUntil registers this incarnation again with the result of request, until isSettled is true for the newest image.
+func (b *Broker) amendUntil(ctx context.Context, isSettled func(*image.Image) bool, request func(*image.Image) *controllerpb.RegisterBrokerRequest) error {
 	for {
 		im := b.newest.Image()
 		if int32(im.Lineage().Number) != b.registeredLineage.Load() {
@@ -31,12 +47,12 @@ func (b *Broker) reportLost(ctx context.Context, damaged map[image.PartitionID]b
 		// If another incarnation of this broker has registered, no request is sent, because it would replace that
 		// registration.
 		if reg, ok := im.Broker(b.cfg.ID); ok && reg.IncarnationID == b.incarnation {
-			err := b.amend(ctx, b.registrationBy(im, isWhole), isSettled)
+			err := b.amend(ctx, request(im), isSettled)
 			if err == nil {
 				continue
 			}
 			if ctx.Err() == nil {
-				b.log.Warn("lost replicas could not be reported; trying again", "damaged", len(damaged), "error", err)
+				b.log.Warn("lost replicas could not be reported; trying again", "error", err)
 			}
 		}
 		if !env.Sleep(ctx, controllerRetryMax) {

@@ -123,6 +123,7 @@ func (b *Broker) registrationBy(im *image.Image, isWhole func(image.PartitionID)
 		JudgedOffset: int64(im.Offset()), Lineage: int32(im.Lineage().Number),
 		LostReplicas: replicas.Lost(im, b.cfg.ID, isWhole),
 	}
+	r.Features = append(r.Features, &metadatapb.FeatureRange{Name: image.ReportsLogEnds, Max: 1})
 	for _, l := range b.cfg.Listeners {
 		r.Listeners = append(r.Listeners, &metadatapb.Listener{Name: l.Name, Host: l.Host, Port: uint32(l.Port), SecurityProtocol: l.SecurityProtocol})
 	}
@@ -208,4 +209,9 @@ func (b *Broker) allocateProducerIDs(ctx context.Context) (idBlock, error) {
 
 func (b *Broker) reportDeletions(ctx context.Context, r *controllerpb.ReportDeletionsRequest) (*controllerpb.ReportDeletionsResponse, error) {
 	return b.grpc.broker.ReportDeletions(ctx, r)
+}
+
+func (b *Broker) reportLogEnds(ctx context.Context, r *controllerpb.ReportLogEndsRequest) error {
+	_, err := b.grpc.broker.ReportLogEnds(ctx, r)
+	return err
 }

@@ -137,6 +137,7 @@ func (b *Broker) serve(s *stages, ls listeners) {
 	s.work.run(b.replicas.CheckLags)
 	s.work.run(b.producerIDs.run)
 	s.work.run(func(ctx context.Context) { b.replicas.ReportDeletions(ctx, b.reportDeletions) })
+	s.work.run(func(ctx context.Context) { b.replicas.ReportLogEnds(ctx, b.reportLogEnds) })
 	s.groups.run(b.coordinate)
 	s.clients.run(func(ctx context.Context) {
 		if err := b.kafka.Run(ctx, ls.clients...); err != nil {

@@ -35,6 +35,7 @@ func (m *Manager) removeLater(paths []string, due time.Time) {
 // failed writes a message about a log that went offline, and calls Config.OnFailure. It implements the interface host.
 func (m *Manager) failed(name Name, err error) {
 	m.logger.Error("log offline", "log", name.String(), "err", err)
+	m.distrust(err)
 	if m.config.OnFailure != nil {
 		m.config.OnFailure(name, err)
 	}

@@ -124,8 +124,13 @@ const (
 // life is the content of lifeFile: what the directory records about the last processes that used it.
 type life struct {
 	Version int `json:"version"`
-	// BootID identifies the boot of the machine during which the last process ran. It is empty if unknown.
+	// BootID identifies the boot of the machine during which the last process ran. It is empty if unknown, or
+	// if the process has had an I/O error.
 	BootID string `json:"bootId"`
+	// MountID is the [env.MountID] of the directory while the last process ran. Earlier releases do not write it.
+	MountID string `json:"mountId,omitempty"`
+	// IOError is set if the last process has had an I/O error. Earlier releases ignore it, and use the empty BootID.
+	IOError bool `json:"ioError,omitempty"`
 	// BrokerEpoch is the broker epoch of the last registration that was recorded in the directory, or nil.
 	BrokerEpoch *int64 `json:"brokerEpoch,omitempty"`
 	// BeforeShutdown is true from the registration with BrokerEpoch until the broker is about to request a controlled
@@ -179,12 +184,13 @@ func bootID(f env.FS) string {
 
 // judgeStop returns how the last process that used the directory ended. marker is true if the process has marked a
 // clean shutdown, and epoch is the broker epoch in this marker. ran is true if a process has used the directory before.
-// boot is the id of the current boot.
+// boot and mount identify the current boot and the current mount of the directory. The unsynced data of the last process
+// is trusted only if both are unchanged: when a volume is detached or fails, the kernel drops the data without a reboot.
 //
 // The parameter before may also contain an earlier stop that was not reported to a controller yet. judgeStop then
 // returns the worse kind of the two stops, because a clean stop does not restore data that an earlier crash has
 // destroyed. But if the unreported kind is STOP_KIND_NEVER_RAN, judgeStop always returns this kind.
-func judgeStop(marker bool, epoch image.BrokerEpoch, before life, ran bool, boot string) Stop {
+func judgeStop(marker bool, epoch image.BrokerEpoch, before life, ran bool, boot, mount string) Stop {
 	stop := Stop{metadatapb.StopKind_STOP_KIND_UNSPECIFIED, epoch, before.BeforeShutdown}
 	if epoch == image.NoBrokerEpoch && before.BrokerEpoch != nil {
 		stop.PreviousBrokerEpoch = image.BrokerEpoch(*before.BrokerEpoch)
@@ -194,8 +200,11 @@ func judgeStop(marker bool, epoch image.BrokerEpoch, before life, ran bool, boot
 		stop.Kind = metadatapb.StopKind_STOP_KIND_CLEAN
 	case !ran:
 		stop.Kind = metadatapb.StopKind_STOP_KIND_NEVER_RAN
+	case before.IOError:
+		stop.Kind = metadatapb.StopKind_STOP_KIND_MACHINE_CRASH
 	case before.BootID == "" || boot == "":
-	case before.BootID == boot:
+	case before.BootID == boot && before.MountID != mount && (before.MountID == "" || mount == ""):
+	case before.BootID == boot && before.MountID == mount:
 		stop.Kind = metadatapb.StopKind_STOP_KIND_PROCESS_CRASH
 	default:
 		stop.Kind = metadatapb.StopKind_STOP_KIND_MACHINE_CRASH

@@ -1,10 +1,12 @@
 package log
 
 import (
+	"errors"
 	"io/fs"
 	"slices"
 
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/env"
 )
 
 func sortLogs(logs []*Log) {
@@ -29,8 +31,8 @@ func (m *Manager) Start(incarnation image.UUID) (Stop, error) {
 			return Stop{}, err
 		}
 	}
-	boot := bootID(f)
-	stop := judgeStop(marker, epoch, before, ran, boot)
+	boot, mount := bootID(f), env.MountID(f, dir)
+	stop := judgeStop(marker, epoch, before, ran, boot, mount)
 	inherited, err := m.readCheckpoints()
 	if err != nil {
 		return Stop{}, err
@@ -41,13 +43,13 @@ func (m *Manager) Start(incarnation image.UUID) (Stop, error) {
 	}
 	started = append(started, incarnation.String())
 	next := life{
-		BootID: boot, BeforeShutdown: stop.BeforeShutdown,
+		BootID: boot, MountID: mount, BeforeShutdown: stop.BeforeShutdown,
 		Incarnations: started[max(0, len(started)-incarnationsMax):], Unreported: &unreportedStop{stop.Kind},
 	}
 	if stop.PreviousBrokerEpoch != image.NoBrokerEpoch {
 		next.BrokerEpoch = (*int64)(&stop.PreviousBrokerEpoch)
 	}
-	if err := writeLife(f, dir, next); err != nil {
+	if err := m.changeLife(func(l *life) { *l = next }); err != nil {
 		return Stop{}, err
 	}
 	m.env.At("log.start.life-written")
@@ -60,7 +62,7 @@ func (m *Manager) Start(incarnation image.UUID) (Stop, error) {
 	m.env.At("log.start.marker-removed")
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.started, m.clean, m.stop, m.boot, m.incarnations, m.inherited = true, marker, stop, boot, next.Incarnations, inherited
+	m.started, m.clean, m.stop, m.incarnations, m.inherited = true, marker, stop, next.Incarnations, inherited
 	return stop, nil
 }
 
@@ -93,10 +95,35 @@ func (m *Manager) MayHaveRegistered(incarnation image.UUID) bool {
 // stops: the unreported Stop and the stop of the current process.
 func (m *Manager) StopReported(epoch image.BrokerEpoch) error {
 	m.mu.Lock()
-	boot := m.boot
 	m.stop.PreviousBrokerEpoch, m.stop.BeforeShutdown = epoch, true
 	m.mu.Unlock()
-	return writeLife(m.env.FS, m.config.Dir, life{BootID: boot, BrokerEpoch: (*int64)(&epoch), BeforeShutdown: true})
+	return m.changeLife(func(l *life) {
+		l.BrokerEpoch, l.BeforeShutdown, l.Incarnations, l.Unreported = (*int64)(&epoch), true, nil, nil
+	})
+}
+
+// changeLife changes the content of lifeFile, and writes the file.
+func (m *Manager) changeLife(change func(*life)) error {
+	m.life.Lock()
+	defer m.life.Unlock()
+	change(&m.life.life)
+	return writeLife(m.env.FS, m.config.Dir, m.life.life)
+}
+
+// distrust records in the directory that unsynced data may be gone after the disk failure err. The next start then does
+// not report a crash of only the process. If the file cannot be written, distrust removes it, which has the same effect.
+// A full disk drops no data, unless a sync reports it.
+func (m *Manager) distrust(err error) {
+	var s *StorageError
+	if !errors.As(err, &s) || errors.Is(err, env.ErrNoSpace) && s.Op != "sync" || m.distrusted.Swap(true) {
+		return
+	}
+	if m.changeLife(func(l *life) { l.BootID, l.IOError = "", true }) == nil {
+		return
+	}
+	if err := removeIfThere(m.env.FS, m.path(lifeFile)); err != nil {
+		m.logger.Error("the disk failure could not be recorded; mount the file system again before the next start", "error", err)
+	}
 }
 
 // RecordShutdown records in the directory that the broker is about to request a controlled shutdown. Call it after
@@ -104,12 +131,12 @@ func (m *Manager) StopReported(epoch image.BrokerEpoch) error {
 // call, further calls do nothing.
 func (m *Manager) RecordShutdown() error {
 	m.mu.Lock()
-	boot, epoch, recorded := m.boot, m.stop.PreviousBrokerEpoch, !m.stop.BeforeShutdown
+	recorded := !m.stop.BeforeShutdown
 	m.mu.Unlock()
 	if recorded {
 		return nil
 	}
-	if err := writeLife(m.env.FS, m.config.Dir, life{BootID: boot, BrokerEpoch: (*int64)(&epoch)}); err != nil {
+	if err := m.changeLife(func(l *life) { l.BeforeShutdown = false }); err != nil {
 		return err
 	}
 	m.mu.Lock()
@@ -146,6 +173,7 @@ func (m *Manager) Shutdown(epoch image.BrokerEpoch) error {
 	errs = append(errs, m.WriteCheckpoints())
 	for _, err := range errs {
 		if err != nil {
+			m.distrust(err)
 			return err
 		}
 	}

@@ -43,6 +43,8 @@ type Log struct {
 	cuts int
 	// truncations counts the operations that removed records from the end of the log. Protected by mu.
 	truncations int
+	// keeping is set during a truncation that keeps the removed batches. Protected by mu.
+	keeping bool
 
 	// flushing is held during a flush, and locked before mu. The kernel reports a failed write to only one of two
 	// concurrent syncs, so the other one would raise the recovery point.

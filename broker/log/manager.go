@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/fsm/image"
@@ -33,6 +34,13 @@ type Manager struct {
 	// the new file is in place. Otherwise, a slow write could restore the offset of a log that was removed in the
 	// meantime. A goroutine that needs both mutexes locks writing before mu.
 	writing sync.Mutex
+	// life is the content of lifeFile. Its mutex is held while the file is written.
+	life struct {
+		sync.Mutex
+		life
+	}
+	// distrusted is set after the first disk failure that may have dropped unsynced data.
+	distrusted atomic.Bool
 
 	mu sync.Mutex // protects the following fields; a log's locks are never taken while it is held
 	// started is set by Start, and loaded by FinishLoading.
@@ -46,7 +54,6 @@ type Manager struct {
 	// held is set while HoldRemovals forbids the removal of data.
 	held bool
 	stop Stop
-	boot string
 	// incarnations contains the ids (UUIDs) of the broker processes that may have registered without recording this in
 	// the directory. Start sets the list. Its last element is the id of the current process.
 	incarnations []string

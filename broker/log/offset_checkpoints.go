@@ -88,6 +88,7 @@ func (m *Manager) write(k checkpointKind, always bool) error {
 	}
 	m.env.At("log.checkpoint.before-write")
 	if err := writeOffsets(m.env.FS, m.path(checkpointFile[k]), lines); err != nil {
+		m.distrust(err)
 		m.mu.Lock()
 		maps.Copy(m.stale[k], stale)
 		m.mu.Unlock()

@@ -16,6 +16,11 @@ import (
 func (l *Log) TruncateTo(offset int64) (end int64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.truncate(offset)
+}
+
+// truncate is TruncateTo for a caller that holds l.mu.
+func (l *Log) truncate(offset int64) (end int64, err error) {
 	if err := l.usable(); err != nil {
 		return 0, err
 	}
@@ -53,6 +58,9 @@ func (l *Log) cut(offset int64) (int64, error) {
 	s := list[at]
 	end, position, err := s.endBefore(l.handles, offset)
 	if err != nil {
+		return 0, err
+	}
+	if err := l.keepTail(s, position, end); err != nil {
 		return 0, err
 	}
 	l.reads.Lock() // afterwards no read uses what is removed
@@ -135,6 +143,9 @@ func (l *Log) moveEnd(start, end int64) (lowered bool) {
 func (l *Log) dropSegments(list []*segment) error {
 	for _, s := range slices.Backward(list) {
 		s.close(l.handles)
+		if err := l.keepSegment(s); err != nil {
+			return err
+		}
 		for _, f := range s.files() {
 			if err := removeIfThere(l.env.FS, f.path()); err != nil {
 				return err

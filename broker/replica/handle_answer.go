@@ -55,8 +55,9 @@ func (f *fetcher) outOfRange(p *follow, e *brokerpb.FetchedPartition) {
 	r := partition.RecoverOutOfRange(start, end, e.GetLogStartOffset(), e.GetLogEndOffset())
 	f.manager.logger.Warn("replica fetch out of range", "partition", p.Partition, "leader", p.Leader, "logStart", start, "logEnd", end,
 		"leaderLogStart", e.GetLogStartOffset(), "leaderLogEnd", e.GetLogEndOffset(), "restart", r.Restart, "offset", r.Offset)
-	var err error
+	err := f.keepCommitted(p, p.leaderEnd)
 	switch {
+	case err != nil:
 	case r.Restart:
 		err = p.Replica.RestartAt(r.Offset)
 	case r.Offset < end:
@@ -80,14 +81,32 @@ func (f *fetcher) diverged(p *follow, d *brokerpb.EpochEndOffset) {
 	}
 	_, high, end := p.Replica.Offsets()
 	to := partition.TruncationOffset(p.Replica, leader, p.offset, end)
-	level := f.manager.logger.Info
-	if to < high {
-		level = f.manager.logger.Warn // only an unclean election can remove committed records
-	}
-	level("replica log truncated", "partition", p.Partition, "leader", p.Leader, "leaderEpoch", p.LeaderEpoch, "lastEpoch", p.lastEpoch,
+	f.manager.logger.Info("replica log truncated", "partition", p.Partition, "leader", p.Leader, "leaderEpoch", p.LeaderEpoch, "lastEpoch", p.lastEpoch,
 		"logEnd", end, "highWatermark", high, "to", to)
-	_, err := p.Replica.TruncateTo(to)
+	err := f.keepCommitted(p, to)
+	if err == nil {
+		_, err = p.Replica.TruncateTo(to)
+	}
 	f.moved(p, "truncate the log", err)
+}
+
+// committedRemover is a [Replica] that keeps and reports the committed records that it must remove.
+type committedRemover interface {
+	RemoveCommitted(offset, leaderEnd int64) error
+}
+
+// keepCommitted must be called before the records from an offset on are removed because the leader does not have them.
+// Only a loss of data, as in an unclean election, can remove records below the high watermark.
+func (f *fetcher) keepCommitted(p *follow, offset int64) error {
+	_, high, _ := p.Replica.Offsets()
+	if offset >= high {
+		return nil
+	}
+	if r, ok := p.Replica.(committedRemover); ok {
+		return r.RemoveCommitted(offset, p.leaderEnd)
+	}
+	f.manager.logger.Warn("committed records are removed", "partition", p.Partition, "leader", p.Leader, "highWatermark", high, "to", offset)
+	return nil
 }
 
 // advance appends the fetched records and applies the leader's high watermark and log start offset.

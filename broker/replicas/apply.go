@@ -49,6 +49,7 @@ func (rs *Manager) apply(im *image.Image) {
 	rs.applyDeletes(old, im, local.Deletes)
 	rs.at("broker.apply.deleted")
 	rs.applyNew(im, rs.used.missing(local.Leaders, local.Followers))
+	rs.settleDoubts(im, local)
 	rs.applyLeaders(im, local.Leaders)
 	rs.at("broker.apply.leading")
 	rs.applyFollowers(im, local.Followers)

@@ -3,6 +3,7 @@ package replicas
 import (
 	"context"
 	"log/slog"
+	"path/filepath"
 	"time"
 
 	"github.com/quorate/quorate/alterpartition"
@@ -49,6 +50,9 @@ type Config struct {
 	// ReportLost reports damaged replicas to the controller as lost. It returns when the metadata no longer contains
 	// them in an ISR or ELR.
 	ReportLost func(context.Context, map[image.PartitionID]bool) error
+	// ReportUnsynced reports to the controller that the logs may have lost unsynced records. It returns when [IsTrusted] is
+	// false. It may be nil if the broker does not declare [image.ReportsLogEnds].
+	ReportUnsynced func(context.Context) error
 	// Changed is called when a partition has changed, so that waiting client requests check it again. It must not
 	// block.
 	Changed func(image.PartitionID)
@@ -64,6 +68,7 @@ func New(cfg Config) (*Manager, error) {
 		metrics: newMetrics(), log: cfg.Logger, deletions: newDeletions(), fail: cfg.Fail,
 		hosted: make(map[image.PartitionID]*Replica), offline: make(map[image.PartitionID]error),
 	}
+	rs.reportUnsynced = cfg.ReportUnsynced
 	rs.taken.Store(image.Empty())
 	logs := cfg.Logs
 	logs.Dir, logs.Log, logs.StrayDelay = cfg.LogDir, cfg.Log, cfg.StrayDelay
@@ -84,6 +89,7 @@ func New(cfg Config) (*Manager, error) {
 		appended: fetches.changed, refresh: fetches.manager.Refresh,
 		metrics: rs.metrics, slog: cfg.Logger,
 	}
+	rs.deps.doubts.files, rs.deps.doubts.path = cfg.Env.FS, filepath.Join(cfg.LogDir, doubtsFile)
 	return rs, nil
 }
 

@@ -109,6 +109,7 @@ func (r *Replica) describe(h *brokerpb.HeldReplica) {
 		last := int32(epoch)
 		h.LastEpoch = &last
 	}
+	h.LogEnd = r.logEnd()
 	h.SizeBytes = r.partitionLog.Size()
 	grown := r.partitionLog.LastGrown()
 	h.IdleMs, h.LastGrownMs = r.deps.now().Sub(grown).Milliseconds(), grown.UnixMilli()

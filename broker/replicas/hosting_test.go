@@ -86,6 +86,7 @@ func newHostingIn(t *testing.T, e *env.Env, dir string) *hosting {
 		changed: func(image.PartitionID) {}, appended: func(image.PartitionID) {}, refresh: func(image.PartitionID) {},
 		metrics: h.metrics, slog: logger,
 	}
+	h.deps.doubts.files, h.deps.doubts.path = e.FS, dir+"/"+doubtsFile
 	if _, err := logs.Start(image.UUID{1}); err != nil {
 		t.Fatal(err)
 	}

@@ -40,8 +40,10 @@ type Manager struct {
 	// reportLost reports damaged replicas to the controller as lost. It returns when the metadata no longer contains
 	// them in an ISR or ELR.
 	reportLost func(context.Context, map[image.PartitionID]bool) error
-	metrics    *metrics
-	log        *slog.Logger
+	// reportUnsynced is [Config].ReportUnsynced.
+	reportUnsynced func(context.Context) error
+	metrics        *metrics
+	log            *slog.Logger
 
 	// stopping is set when the broker starts to shut down. When the broker then loses a leadership, it does not start
 	// to fetch the partition.

@@ -7,6 +7,7 @@ type metrics struct {
 	acted                               prometheus.Gauge
 	failed                              *prometheus.CounterVec
 	isrShrinks, isrExpands, isrFailures prometheus.Counter
+	committedRemoved                    prometheus.Counter
 	logStrays                           prometheus.Gauge
 	deletionsPending, deletionsFailed   prometheus.Gauge
 }
@@ -27,6 +28,7 @@ func newMetrics() *metrics {
 		isrShrinks:       counter("quorate_broker_isr_shrinks_total", "ISR shrinks that the controller accepted."),
 		isrExpands:       counter("quorate_broker_isr_expands_total", "ISR expands that the controller accepted."),
 		isrFailures:      counter("quorate_broker_isr_update_failures_total", "ISR changes that the controller did not accept."),
+		committedRemoved: counter("quorate_broker_committed_truncations_total", "Truncations of a follower's log below its high watermark."),
 		logStrays:        gauge("quorate_broker_stray_logs", "Directories renamed because their topic is not in the metadata."),
 		deletionsPending: gauge("quorate_broker_deletions_pending", "Deleted topics of which this broker still has data."),
 		deletionsFailed:  gauge("quorate_broker_deletions_failed", "Deleted topics whose data could not be removed."),
@@ -35,6 +37,6 @@ func newMetrics() *metrics {
 
 func (m *metrics) collectors() []prometheus.Collector {
 	return []prometheus.Collector{
-		m.acted, m.failed, m.isrShrinks, m.isrExpands, m.isrFailures, m.logStrays, m.deletionsPending, m.deletionsFailed,
+		m.acted, m.failed, m.isrShrinks, m.isrExpands, m.isrFailures, m.committedRemoved, m.logStrays, m.deletionsPending, m.deletionsFailed,
 	}
 }

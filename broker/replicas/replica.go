@@ -60,6 +60,9 @@ type deps struct {
 	slog    *slog.Logger
 	// sent and received limit the replication of throttled replicas, as leader and as follower.
 	sent, received throttle
+	// doubts and losses are what the unclean recovery needs to know beside the logs.
+	doubts doubts
+	losses losses
 }
 
 func newReplica(id image.PartitionID, lg *log.Log, deps *deps) *Replica {

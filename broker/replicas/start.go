@@ -17,7 +17,8 @@ import (
 // broker has applied before.
 //
 // If a log cannot be loaded, or ends below its high watermark, it has lost acknowledged records. begin reports such
-// replicas to the controller as lost before this broker leads or follows any partition.
+// replicas to the controller as lost before this broker leads or follows any partition. A log that has lost only
+// unsynced records is not lost, if an unclean recovery can compare it with the other replicas.
 func (rs *Manager) begin(ctx context.Context, im *image.Image) error {
 	rs.hold(im)
 	keep, err := rs.compare(im)
@@ -26,6 +27,10 @@ func (rs *Manager) begin(ctx context.Context, im *image.Image) error {
 	}
 	began := rs.deps.now()
 	reports := rs.logManager.Load(ctx, keep, func(r log.Replica) log.LogConfig { return rs.configOf(im, r.Name.Topic) })
+	dropped, err := rs.noteDoubts(im, reports)
+	if err != nil {
+		return err
+	}
 	failed := 0
 	damaged := make(map[image.PartitionID]bool)
 	for _, p := range reports {
@@ -33,7 +38,7 @@ func (rs *Manager) begin(ctx context.Context, im *image.Image) error {
 		if errors.Is(p.Err, env.ErrNoSpace) {
 			return fmt.Errorf("replicas: load %s: %w", p.Replica, p.Err) // the log is not damaged
 		}
-		if p.Err != nil || p.Recovered.Lost > 0 {
+		if p.Err != nil || p.Recovered.Lost > 0 && !isShort(im, p) {
 			damaged[id] = true
 		}
 		if p.Err != nil {
@@ -52,6 +57,11 @@ func (rs *Manager) begin(ctx context.Context, im *image.Image) error {
 	rs.log.Info("logs loaded", "logs", len(reports)-failed, "failed", failed, "took", rs.deps.now().Sub(began))
 	if len(damaged) > 0 {
 		if err := rs.reportLost(ctx, damaged); err != nil {
+			return err
+		}
+	}
+	if dropped && IsTrusted(im, rs.self) {
+		if err := rs.reportUnsynced(ctx); err != nil {
 			return err
 		}
 	}

@@ -27,7 +27,7 @@ var repeats = map[string]Repeat{
 	controllerpb.BrokerApi_AllocateProducerIds_FullMethodName:    RepeatOnce, // at worst one block of ids is lost
 	controllerpb.BrokerApi_ReportDamage_FullMethodName:           RepeatOnce,
 	controllerpb.BrokerApi_ReportDeletions_FullMethodName:        RepeatOnce,
-	controllerpb.BrokerApi_ReportLogEnds_FullMethodName: RepeatOnce,
+	controllerpb.BrokerApi_ReportLogEnds_FullMethodName:          RepeatOnce,
 	controllerpb.ControllerApi_RegisterController_FullMethodName: RepeatOnce,
 	controllerpb.OperatorApi_CreateTopics_FullMethodName:         RepeatOnce, // recognised by topic ids and request id
 	// Setting the same value or target again has no effect. Cancelling twice is refused.
@@ -40,7 +40,7 @@ var repeats = map[string]Repeat{
 	controllerpb.OperatorApi_UpdateFeatures_FullMethodName:            RepeatOnce, // a level that is already finalized is not written again
 	controllerpb.OperatorApi_ConfirmLineage_FullMethodName:            RepeatOnce,
 	controllerpb.OperatorApi_SkipLostOffsets_FullMethodName:           RepeatOnce,
-	controllerpb.OperatorApi_ConfirmLosses_FullMethodName: RepeatOnce,
+	controllerpb.OperatorApi_ConfirmLosses_FullMethodName:             RepeatOnce,
 	controllerpb.OperatorApi_CreateAcls_FullMethodName:                RepeatOnce,
 	controllerpb.OperatorApi_AlterUserScramCredentials_FullMethodName: RepeatOnce,
 	controllerpb.OperatorApi_AlterClientQuotas_FullMethodName:         RepeatOnce,

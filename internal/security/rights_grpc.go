@@ -17,7 +17,7 @@ var grpcRights = map[string]Rights{
 	controllerpb.BrokerApi_AlterPartition_FullMethodName:      {Brokers: true},
 	controllerpb.BrokerApi_AllocateProducerIds_FullMethodName: {Brokers: true},
 	controllerpb.BrokerApi_ReportDeletions_FullMethodName:     {Brokers: true},
-	controllerpb.BrokerApi_ReportLogEnds_FullMethodName: {Brokers: true},
+	controllerpb.BrokerApi_ReportLogEnds_FullMethodName:       {Brokers: true},
 	controllerpb.MetadataStream_Follow_FullMethodName:         {Brokers: true},
 	controllerpb.BrokerApi_ReportDamage_FullMethodName:        {Brokers: true},
 	brokerpb.RepairApi_ReadCopy_FullMethodName:                {Brokers: true},
@@ -41,7 +41,7 @@ var grpcRights = map[string]Rights{
 
 	// These cannot be forwarded, so the key of a broker is not enough to change the quorum.
 	controllerpb.OperatorApi_ConfirmLineage_FullMethodName:     {Administrative: true, Cluster: cluster(acl.Alter)},
-	controllerpb.OperatorApi_ConfirmLosses_FullMethodName: {Administrative: true, Cluster: cluster(acl.Alter)},
+	controllerpb.OperatorApi_ConfirmLosses_FullMethodName:      {Administrative: true, Cluster: cluster(acl.Alter)},
 	controllerpb.OperatorApi_AddController_FullMethodName:      {Administrative: true, Cluster: cluster(acl.Alter)},
 	controllerpb.OperatorApi_RemoveController_FullMethodName:   {Administrative: true, Cluster: cluster(acl.Alter)},
 	controllerpb.OperatorApi_TransferLeadership_FullMethodName: {Administrative: true, Cluster: cluster(acl.Alter)},

@@ -265,7 +265,7 @@ func (n *Node) Register(r prometheus.Registerer) error {
 			return float64(read())
 		}
 	}
-	collectors := slices.Concat(n.connections.Collectors(), n.handshakes(), n.historyCollectors(), []prometheus.Collector{newStateCollector(n.fsm.Image)})
+	collectors := slices.Concat(n.connections.Collectors(), n.handshakes(), n.historyCollectors(), []prometheus.Collector{newStateCollector(n.fsm.Image), newLossCollector(n.fsm.Image)})
 	for _, c := range collectors {
 		if err := r.Register(c); err != nil {
 			return err

@@ -91,7 +91,7 @@ func (a *app) root() *cobra.Command {
 			a.topicAddPartitionsCommand(), a.topicVerifyCommand()),
 		a.group("config", "Show and change the dynamic configuration of topics and brokers", a.configDescribeCommand(), a.configSetCommand(), a.configUnsetCommand()),
 		a.group("partition", "Elect leaders and move replicas of partitions", a.partitionElectCommand(), a.partitionReassignCommand(),
-			a.partitionReassignmentsCommand(), a.partitionCancelCommand(), a.partitionSkipLostCommand()),
+			a.partitionReassignmentsCommand(), a.partitionCancelCommand(), a.partitionSkipLostCommand(), a.partitionConfirmLossCommand()),
 		a.group("group", "Show consumer groups, reset their offsets and delete them", a.groupListCommand(), a.groupDescribeCommand(), a.groupResetOffsetsCommand(), a.groupDeleteCommand()),
 		a.group("transaction", "Show and abort transactions", a.transactionListCommand(), a.transactionDescribeCommand(), a.transactionAbortCommand()),
 		a.group("user", "Create, list and delete users", a.userCreateCommand(), a.userListCommand(), a.userDeleteCommand()),

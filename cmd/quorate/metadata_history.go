@@ -171,6 +171,7 @@ var eventKinds = map[controllerpb.PartitionEventKind]string{
 	controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_CHANGED:                 "changed",
 	controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_REMOVED:                 "removed",
 	controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_DAMAGE:          "replica-damage",
+	controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_LOSS:                    "loss",
 	controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_DELETED:         "replica-deleted",
 	controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_DELETION_FAILED: "replica-deletion-failed",
 	controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_STATE:           "replica-state",

@@ -139,6 +139,12 @@ func partitionJSON(d *controllerpb.PartitionDescription) object {
 	if len(d.GetDamage()) > 0 {
 		o = append(o, field{"damage", damageJSON(d.GetDamage())})
 	}
+	if len(d.GetAwaitedBrokers()) > 0 {
+		o = append(o, field{"awaitedBrokers", d.GetAwaitedBrokers()})
+	}
+	if len(d.GetLosses()) > 0 {
+		o = append(o, field{"losses", lossesJSON(d.GetLosses())})
+	}
 	if len(d.GetReplicaStates()) > 0 {
 		o = append(o, field{"state", partitionState(d.GetPartitionState())}, field{"replicaStates", statesJSON(d.GetReplicaStates())})
 	}

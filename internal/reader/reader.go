@@ -108,11 +108,12 @@ func describe(im *image.Image, t image.Topic, r *controllerpb.DescribeTopicsRequ
 	for i, p := range t.Partitions() {
 		reason := im.Unhealthy(t.Name(), p)
 		id := image.PartitionID{Topic: t.ID(), Partition: i}
-		damaged := im.DamageOf(id)
-		if r.GetUnhealthy() && reason == "" && len(damaged) == 0 {
+		damaged, losses := im.DamageOf(id), im.LossesOf(id)
+		if r.GetUnhealthy() && reason == "" && len(damaged)+len(losses) == 0 {
 			continue
 		}
-		pd := &controllerpb.PartitionDescription{State: p.Record(id), Reason: reason}
+		pd := &controllerpb.PartitionDescription{State: p.Record(id), Reason: reason, AwaitedBrokers: image.Int32s(im.AwaitedBrokers(p))}
+		addLosses(losses, pd)
 		addDamage(damaged, pd)
 		if r.GetStates() {
 			addStates(im, p, pd)

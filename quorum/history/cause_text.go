@@ -38,6 +38,8 @@ func (s sentence) text() string {
 		return s.operator() + " deleted the topic"
 	case controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_DAMAGE:
 		return s.damage()
+	case controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_LOSS:
+		return s.lostRecords()
 	case controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_DELETED:
 		return fmt.Sprintf("broker %d removed its data", s.new("broker").GetNumber())
 	case controllerpb.PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_DELETION_FAILED:
@@ -54,6 +56,9 @@ func (s sentence) text() string {
 // warning.
 func (s sentence) loss() string {
 	to := s.new("leaderRecoveryState")
+	if s.e.GetReason() == metadatapb.ChangeReason_CHANGE_REASON_UNCLEAN_RECOVERY {
+		return "" // a loss has an event of its own
+	}
 	if s.e.GetReason() == metadatapb.ChangeReason_CHANGE_REASON_UNCLEAN_ELECTION || to == nil || to.GetText() == recovered {
 		return ""
 	}
@@ -123,6 +128,8 @@ func (s sentence) change() string {
 		return s.operator() + " cancelled the move"
 	case metadatapb.ChangeReason_CHANGE_REASON_REASSIGNMENT_COMPLETED:
 		return s.completed()
+	case metadatapb.ChangeReason_CHANGE_REASON_UNCLEAN_RECOVERY:
+		return "the controller compared the logs of all replicas and elected the most complete one"
 	case metadatapb.ChangeReason_CHANGE_REASON_DAMAGE:
 		return "a whole replica leads instead of a damaged one"
 	case metadatapb.ChangeReason_CHANGE_REASON_CONFIG:

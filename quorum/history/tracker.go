@@ -128,6 +128,14 @@ func (t *Tracker) record(r *metadatapb.Record) *controllerpb.PartitionEvent {
 		if t.is(k.ReplicaDamage.GetTopicId(), k.ReplicaDamage.GetPartition()) {
 			return damageEvent(k.ReplicaDamage)
 		}
+	case *metadatapb.Record_Loss:
+		if t.is(k.Loss.GetTopicId(), k.Loss.GetPartition()) {
+			return lossEvent(k.Loss)
+		}
+	case *metadatapb.Record_LossesConfirmed:
+		if t.is(k.LossesConfirmed.GetTopicId(), k.LossesConfirmed.GetPartition()) {
+			return lossEvent(nil)
+		}
 	case *metadatapb.Record_RemoveTopic:
 		if t.existence != existenceNo && bytes.Equal(k.RemoveTopic.GetTopicId(), t.topic[:]) {
 			return t.remove()

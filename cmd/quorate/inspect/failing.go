@@ -40,7 +40,9 @@ func ReadFailing(ctx context.Context, c *client.Client, brokers []*controllerpb.
 		})
 	}
 	_ = g.Wait() // no call returns an error
-	return slices.SortedFunc(maps.Values(found), func(x, y *brokerpb.DescribeReplicasResponse) int { return cmp.Compare(x.GetBrokerId(), y.GetBrokerId()) })
+	return slices.SortedFunc(maps.Values(found), func(x, y *brokerpb.DescribeReplicasResponse) int {
+		return cmp.Compare(x.GetBrokerId(), y.GetBrokerId())
+	})
 }
 
 // AddFailing adds the problems in the result of [ReadFailing] to the status: one for each broker and kind of failure.

@@ -33,6 +33,8 @@ type Status struct {
 	Brokers    []*controllerpb.BrokerDescription
 	Partitions PartitionCounts
 	Disks      []Disk
+	// Lost contains the partitions that have lost acknowledged records.
+	Lost []LostPartition
 	// Insecure is not part of Attention, because the operator has accepted these listeners with insecure.listeners.
 	Insecure  []Exposure
 	Attention []Problem
@@ -104,6 +106,8 @@ func NewStatus(quorum Quorum, brokers []*controllerpb.BrokerDescription, topics 
 	}
 	s.Disks = slices.DeleteFunc(s.Disks, func(d Disk) bool { return s.isDown(d.Node) }) // the caller may cache nodes
 	s.findProblems()
+	s.findWaiting(topics)
+	s.findLosses(topics)
 	s.findDamage(topics)
 	return s
 }

@@ -154,6 +154,8 @@ const (
 	PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_DELETION_FAILED PartitionEventKind = 5
 	// A broker registration changed, and with it the state of the broker's replica. The partition itself did not change.
 	PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_STATE PartitionEventKind = 6
+	// Acknowledged records were lost, or an operator confirmed this.
+	PartitionEventKind_PARTITION_EVENT_KIND_LOSS PartitionEventKind = 20
 	// The known damage of a replica changed.
 	PartitionEventKind_PARTITION_EVENT_KIND_REPLICA_DAMAGE PartitionEventKind = 30
 )
@@ -168,6 +170,7 @@ var (
 		4:  "PARTITION_EVENT_KIND_REPLICA_DELETED",
 		5:  "PARTITION_EVENT_KIND_REPLICA_DELETION_FAILED",
 		6:  "PARTITION_EVENT_KIND_REPLICA_STATE",
+		20: "PARTITION_EVENT_KIND_LOSS",
 		30: "PARTITION_EVENT_KIND_REPLICA_DAMAGE",
 	}
 	PartitionEventKind_value = map[string]int32{
@@ -178,6 +181,7 @@ var (
 		"PARTITION_EVENT_KIND_REPLICA_DELETED":         4,
 		"PARTITION_EVENT_KIND_REPLICA_DELETION_FAILED": 5,
 		"PARTITION_EVENT_KIND_REPLICA_STATE":           6,
+		"PARTITION_EVENT_KIND_LOSS":                    20,
 		"PARTITION_EVENT_KIND_REPLICA_DAMAGE":          30,
 	}
 )
@@ -4202,7 +4206,7 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"\x15REPLICA_STATE_OFFLINE\x10\x03\x12\"\n" +
 	"\x1eREPLICA_STATE_DELETION_STARTED\x10\x04\x12%\n" +
 	"!REPLICA_STATE_DELETION_INELIGIBLE\x10\x05\x12%\n" +
-	"!REPLICA_STATE_DELETION_SUCCESSFUL\x10\x06*\xcd\x02\n" +
+	"!REPLICA_STATE_DELETION_SUCCESSFUL\x10\x06*\xec\x02\n" +
 	"\x12PartitionEventKind\x12$\n" +
 	" PARTITION_EVENT_KIND_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cPARTITION_EVENT_KIND_CREATED\x10\x01\x12 \n" +
@@ -4210,7 +4214,8 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"\x1cPARTITION_EVENT_KIND_REMOVED\x10\x03\x12(\n" +
 	"$PARTITION_EVENT_KIND_REPLICA_DELETED\x10\x04\x120\n" +
 	",PARTITION_EVENT_KIND_REPLICA_DELETION_FAILED\x10\x05\x12&\n" +
-	"\"PARTITION_EVENT_KIND_REPLICA_STATE\x10\x06\x12'\n" +
+	"\"PARTITION_EVENT_KIND_REPLICA_STATE\x10\x06\x12\x1d\n" +
+	"\x19PARTITION_EVENT_KIND_LOSS\x10\x14\x12'\n" +
 	"#PARTITION_EVENT_KIND_REPLICA_DAMAGE\x10\x1e*\xc9\x01\n" +
 	"\fConfigSource\x12\x1d\n" +
 	"\x19CONFIG_SOURCE_UNSPECIFIED\x10\x00\x12\x17\n" +

@@ -23,6 +23,8 @@ import (
 	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
+	controllerpb "github.com/quorate/quorate/proto/controller/v1"
+	"github.com/quorate/quorate/quorum/client"
 	"github.com/quorate/quorate/test/cluster"
 )
 
@@ -158,6 +160,22 @@ func checkData(t *testing.T, a chaos.Access, m manifest) {
 	if level := metadataVersion(ctx, t, admin); level != m.MetadataVersion {
 		t.Errorf("metadata.version is %d without a command, want %d", level, m.MetadataVersion)
 	}
+	finalize(ctx, t, a)
+	time.Sleep(time.Minute) // for the work that the new level starts in the background
+	if level := metadataVersion(ctx, t, admin); level != image.MetadataVersion {
+		t.Errorf("metadata.version is %d after its upgrade, want %d", level, image.MetadataVersion)
+	}
+	must(t, a.CheckReplicas(ctx, orders, acks, nil, 1, 2, 3))
+}
+
+func finalize(ctx context.Context, t *testing.T, a chaos.Access) {
+	c, err := client.New(client.Config{Network: a.Network, Controllers: a.Controllers})
+	must(t, err)
+	defer c.Close()
+	_, err = controllerpb.NewOperatorApiClient(c).UpdateFeatures(ctx, &controllerpb.UpdateFeaturesRequest{Updates: []*controllerpb.FeatureUpdate{
+		{Name: image.FeatureMetadataVersion, Level: image.MetadataVersion, Type: controllerpb.FeatureUpdateType_FEATURE_UPDATE_TYPE_UPGRADE},
+	}})
+	must(t, err)
 }
 
 func metadataVersion(ctx context.Context, t *testing.T, admin *kadm.Client) int16 {

@@ -65,7 +65,7 @@ func TestRollingUpgrade(t *testing.T) {
 
 	c.Binary = current // the new commands also run against old nodes
 	c.roll(current, controllers)
-	c.refuses(finalize, "support")
+	c.refuses(finalize, "run releases that support it")
 	c.roll(current, brokers)
 	c.refuses(flush, "metadata.version")
 
@@ -76,7 +76,7 @@ func TestRollingUpgrade(t *testing.T) {
 
 	c.Binary = current
 	for _, id := range slices.Concat(brokers, controllers) { // the other order, without further faults
-		c.refuses(finalize, "support")
+		c.refuses(finalize, "run releases that support it")
 		c.replace(id, current, syscall.SIGTERM)
 	}
 	if got := metadataVersion(t.Context(), t, admin); got != level {
@@ -89,9 +89,13 @@ func TestRollingUpgrade(t *testing.T) {
 	// The previous release cannot join any more, and does not harm the directory when it tries.
 	c.stop(brokers[0], syscall.SIGTERM)
 	c.start(brokers[0], previous)
-	c.AwaitGone(t, brokers[0])
-	c.start(brokers[0], current)
-	c.settle()
+	cluster.Eventually(t, waitMax, "the previous release names the reason", func() error {
+		if !strings.Contains(c.LogOf(t, brokers[0]), "run a release that supports it") {
+			return errors.New("not in its log")
+		}
+		return nil
+	})
+	c.replace(brokers[0], current, syscall.SIGTERM)
 
 	c.writers.Stop(t)
 	admins.Stop()

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -96,30 +98,57 @@ func (p *resetPartition) set(t *offsetReset, since int64) {
 			p.failed = refusedBy(kerr.InvalidRequest, "the group has no committed offset that could be shifted; use one of the --to flags")
 			return
 		}
-		wanted = p.before + t.shift
+		wanted = p.before + min(t.shift, math.MaxInt64-p.before)
 	}
 	p.offset = min(max(wanted, p.start), p.end)
 	p.adjusted = p.offset != wanted
 }
 
-// commit writes the new offsets. It sets the field failed of the partitions that the coordinator refuses.
-func (plan resetPlan) commit(ctx context.Context, client *kadm.Client, group string) error {
-	offsets := kadm.Offsets{}
+const (
+	// commitBytesMax limits the records of one request. The coordinator writes them as one batch, which must fit into
+	// max.message.bytes of __consumer_offsets.
+	commitBytesMax = 128 << 10
+	// offsetRecordBytes is an upper bound for the size of the record of an offset, without the names of group and topic.
+	offsetRecordBytes = 80
+)
+
+// requests returns the partitions that have a new offset, in parts that each fit into one request.
+func (plan resetPlan) requests(group string) (parts []resetPlan) {
+	bytes := 0
 	for _, p := range plan {
-		if p.failed == nil {
+		if p.failed != nil {
+			continue
+		}
+		size := offsetRecordBytes + len(group) + len(p.topic)
+		if bytes += size; len(parts) == 0 || bytes > commitBytesMax {
+			parts, bytes = append(parts, nil), size
+		}
+		parts[len(parts)-1] = append(parts[len(parts)-1], p)
+	}
+	return parts
+}
+
+// commit writes the new offsets. It sets the field failed of the partitions that the coordinator refuses. If the first
+// request fails as a whole, it returns the error. If a later one fails, the remaining partitions have that error.
+func (plan resetPlan) commit(ctx context.Context, client *kadm.Client, group string) error {
+	var err error
+	for i, part := range plan.requests(group) {
+		offsets := kadm.Offsets{}
+		for _, p := range part {
 			offsets.AddOffset(p.topic, p.partition, p.offset, -1)
 		}
-	}
-	if len(offsets) == 0 {
-		return nil
-	}
-	committed, err := client.CommitOffsets(ctx, group, offsets)
-	if err != nil {
-		return err
-	}
-	for _, p := range plan {
-		if r, ok := committed.Lookup(p.topic, p.partition); ok && r.Err != nil {
-			p.failed = explainGroup(group, r.Err)
+		var committed kadm.OffsetResponses
+		if err == nil {
+			committed, err = client.CommitOffsets(ctx, group, offsets)
+		}
+		if err != nil && i == 0 {
+			return err
+		}
+		for _, p := range part {
+			r, _ := committed.Lookup(p.topic, p.partition)
+			if failed := cmp.Or(err, r.Err); failed != nil {
+				p.failed = explainGroup(group, failed)
+			}
 		}
 	}
 	return nil

@@ -54,7 +54,7 @@ func (b *Broker) newTransactions() *transactions.Manager {
 func newCoordinator[M machine.Machine[M]](b *Broker, topic string, empty func() M, effect func(int32, any)) *coordinator.Coordinator[M] {
 	return coordinator.New(coordinator.Config[M]{
 		Topic: topic, Self: b.cfg.ID, New: empty, Effect: effect, ReplicationMax: b.cfg.OffsetsCommitTimeout, Now: b.env.Now, Logger: b.log,
-		Memory: b.coordinatorMemory,
+		Memory: b.coordinatorMemory, Codec: recordbatch.CodecZstd,
 		Open: func(id image.PartitionID, epoch image.LeaderEpoch) (coordinator.Log, error) {
 			r, err := b.replicas.Get(id)
 			return coordinatorLog{r, epoch}, err

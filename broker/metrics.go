@@ -40,7 +40,7 @@ func (b *Broker) coordinatorCollectors() []prometheus.Collector {
 			Help: "Partitions of internal topics whose groups or transactions are being loaded."},
 			func() float64 { loading, _ := count(); return float64(loading) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "quorate_broker_coordinators_failed",
-			Help: "Partitions of internal topics whose groups or transactions could not be loaded. The log contains the reason."},
+			Help: "Partitions of internal topics whose groups or transactions could not be loaded. quorate status shows the reason."},
 			func() float64 { _, failed := count(); return float64(failed) }),
 	}
 }

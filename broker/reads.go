@@ -68,7 +68,13 @@ func (rs reads) Status() *controllerpb.NodeStatusResponse {
 	if size, free, err := b.env.FS.Space(b.cfg.LogDir); err == nil {
 		response.DiskSizeBytes, response.DiskFreeBytes = size, free
 	}
+	b.AddStatus(response)
 	return response
+}
+
+// AddStatus adds to the status of a node what only its broker knows. It may be called from any goroutine.
+func (b *Broker) AddStatus(response *controllerpb.NodeStatusResponse) {
+	response.CoordinatorProblems = b.coordinatorProblems()
 }
 
 // Authorizer returns the broker's authorizer.

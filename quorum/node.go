@@ -132,6 +132,8 @@ type Attachment struct {
 	// Wait handles WaitMetadata requests. It returns when the broker has applied the metadata up to the requested
 	// offset.
 	Wait func(context.Context, *controllerpb.WaitMetadataRequest) (image.MetadataOffset, error)
+	// Status adds the fields of a broker to the response to NodeStatus. It may be nil.
+	Status func(*controllerpb.NodeStatusResponse)
 }
 
 // Attach adds a broker of the same process to the GRPC listener. It must be called before Run.

@@ -77,6 +77,9 @@ func (n *Node) Status() *controllerpb.NodeStatusResponse {
 	}
 	if n.attached != nil {
 		response.Roles = append(response.Roles, "broker")
+		if n.attached.Status != nil {
+			n.attached.Status(response)
+		}
 	}
 	for c := range im.RemovedControllers() {
 		response.Removed = append(response.Removed, c.Record())

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate/broker/coordinator/machine"
 	"github.com/quorate/quorate/broker/recordbatch"
+	"github.com/quorate/quorate/internal/settings"
 )
 
 const (
@@ -147,7 +149,7 @@ func (p *partition[M]) undo(events []event, before M, err error, now time.Time) 
 // decide passes an event to the machine. It skips a timer that an earlier event has changed.
 func (p *partition[M]) decide(e *event, b *batch, now time.Time) (out machine.Output, skipped bool) {
 	if e.reply != nil {
-		e.call.HighWatermark, e.call.BatchBytesMax = p.high, p.journal.BatchBytesMax()-recordbatch.HeaderBytes-recordBytes
+		e.call.HighWatermark, e.call.BatchBytesMax = p.high, p.recordBytesMax()
 		return p.newest.Handle(now, e.call), false
 	}
 	switch e.task.kind {
@@ -155,15 +157,25 @@ func (p *partition[M]) decide(e *event, b *batch, now time.Time) (out machine.Ou
 		return p.newest.Start(now, p.epoch), false
 	case metadataChanged:
 		p.mu.Lock()
+		old := p.seen
 		p.seen = p.image
 		p.mu.Unlock()
+		p.solvedBy(old, p.seen)
 		return p.newest.MetadataChanged(now, p.seen), false
 	default:
 		if _, changed := b.timers[e.task]; changed || !p.timers.firing[e.task] {
 			return machine.Output{}, true
 		}
+		if m, ok := any(p.newest).(machine.Limited); ok {
+			m.SetBatchBytesMax(p.recordBytesMax())
+		}
 		return p.newest.Expire(now, e.task.key), false
 	}
+}
+
+// recordBytesMax returns the largest size of the key and the value of a record that needs no compression.
+func (p *partition[M]) recordBytesMax() int {
+	return p.journal.BatchBytesMax() - recordbatch.HeaderBytes - recordBytes
 }
 
 // accepts reports whether the records of an output can be added to the batch. All records of a batch have the same
@@ -197,6 +209,9 @@ func (p *partition[M]) apply(b *batch, out machine.Output, now time.Time) error 
 	if len(out.Records) > 0 {
 		b.producer = producerOf(out)
 	}
+	if out.TooLarge != nil {
+		p.reportTooLarge(*out.TooLarge)
+	}
 	b.bytes += sizeOf(out.Records)
 	for _, r := range out.Records {
 		offset := p.end + int64(len(b.records))
@@ -227,11 +242,17 @@ func (p *partition[M]) append(b *batch) error {
 	if err != nil {
 		return err
 	}
-	if limit := p.journal.BatchBytesMax(); len(encoded) > limit {
-		return fmt.Errorf("%w (%d bytes, limit %d): increase max.message.bytes of the topic", kerr.RecordListTooLarge, len(encoded), limit)
+	limit := p.journal.BatchBytesMax()
+	if len(encoded) > limit && len(encoded) <= settings.RecordBatchBytesMax { // a larger batch could not be decompressed
+		if encoded, err = encoded.Recompress(p.c.cfg.Codec, p.c.cfg.Codec.DefaultLevel()); err != nil {
+			return err
+		}
+	}
+	if len(encoded) > limit {
+		return &sizeError{machine.TooLarge{ID: ownerOf(b.records[0].Key), Bytes: len(encoded)}}
 	}
 	offset, err := p.journal.Append(encoded)
-	if err != nil {
+	if p.reportAppend(err); err != nil {
 		return err
 	}
 	if offset != p.end {
@@ -261,14 +282,19 @@ func (p *partition[M]) finish(b *batch, now time.Time) {
 
 // fail ends an event whose records could not be appended. A task is repeated later.
 func (p *partition[M]) fail(e event, err error, now time.Time) {
+	var size *sizeError
+	if errors.As(err, &size) {
+		p.reportTooLarge(size.TooLarge)
+	}
 	if e.reply == nil {
-		p.logger.Warn("records of the coordinator could not be appended; it will be retried", "error", err)
+		p.c.warnings.Warn(fmt.Sprint("task ", p.id.Partition), "records of the coordinator could not be appended; it will be retried",
+			"topic", p.c.cfg.Topic, "partition", p.id.Partition, "error", err)
 		p.timers.set(e.task, now.Add(retryInterval))
 		return
 	}
 	delete(p.calls, e.call.ID)
 	refusal := appendError(err)
-	if refusal == kerr.UnknownServerError { // the client does not receive the reason
+	if refusal == kerr.UnknownServerError && size == nil { // the client does not receive the reason
 		p.c.warnings.Warn(fmt.Sprint(p.id.Partition), "records of the coordinator could not be appended; the request failed",
 			"topic", p.c.cfg.Topic, "partition", p.id.Partition, "request", fmt.Sprintf("%T", e.call.Request), "error", err)
 	}
@@ -278,7 +304,7 @@ func (p *partition[M]) fail(e event, err error, now time.Time) {
 // appendMarker appends the end of a transaction and applies it to the state.
 func (p *partition[M]) appendMarker(e event) {
 	offset, err := p.journal.AppendMarker(*e.marker)
-	if err != nil {
+	if p.reportAppend(err); err != nil {
 		e.reply(nil, err)
 		return
 	}

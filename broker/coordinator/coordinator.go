@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate/broker/coordinator/machine"
 	"github.com/quorate/quorate/broker/log"
+	"github.com/quorate/quorate/broker/recordbatch"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/loglimit"
 )
@@ -37,6 +38,9 @@ type Config[M machine.Machine[M]] struct {
 	ReplicationMax time.Duration
 	// Memory limits the memory of the state. Several coordinators can share it.
 	Memory *Memory
+	// Codec compresses the batches that would otherwise be too large. The records of a large group repeat the same names,
+	// so they become much smaller. The zero value compresses nothing.
+	Codec  recordbatch.Codec
 	Now    func() time.Time
 	Logger *slog.Logger
 }
@@ -106,6 +110,7 @@ func (c *Coordinator[M]) lead(id image.PartitionID, epoch image.LeaderEpoch, im 
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &partition[M]{
 		c: c, id: id, epoch: epoch, cancel: cancel, wake: make(chan struct{}, 1), image: im, refusal: kerr.CoordinatorLoadInProgress,
+		problems: map[cause]problem{}, loadBegan: c.cfg.Now(),
 		logger: c.cfg.Logger.With("topic", c.cfg.Topic, "partition", id.Partition, "leaderEpoch", int32(epoch)),
 	}
 	c.led[id.Partition] = p
@@ -143,7 +148,7 @@ func (c *Coordinator[M]) find(index int32) *partition[M] {
 
 // Call passes a request to the machine of a partition. It calls reply exactly once, possibly before it returns, with the
 // response or with one of these errors:
-//   - NOT_COORDINATOR: this broker does not lead the partition.
+//   - NOT_COORDINATOR: this broker does not lead the partition, or has failed to load it.
 //   - COORDINATOR_LOAD_IN_PROGRESS: the state is not loaded yet.
 //   - COORDINATOR_NOT_AVAILABLE: too many requests wait, the [Memory] is used up, or the records are not replicated in
 //     time. In the last case they may be replicated later.

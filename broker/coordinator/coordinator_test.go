@@ -464,7 +464,7 @@ func TestUnexpectedOffsetLoadsAgain(t *testing.T) {
 	})
 }
 
-// A partition whose log is damaged is not served until the next election.
+// A partition whose log is damaged is not served. An election starts another load.
 func TestFailedLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)

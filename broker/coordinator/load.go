@@ -20,10 +20,14 @@ func (p *partition[M]) load(ctx context.Context) (err error) {
 		return err
 	}
 	p.newest = p.c.cfg.New()
-	offset, end := p.journal.Offsets()
+	start, end := p.journal.Offsets()
+	offset := start
 	p.end = end
 	records := 0
-	for offset < end && ctx.Err() == nil {
+	for offset < end {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
 		batches, err := p.journal.Read(offset)
 		if err != nil {
 			return fmt.Errorf("read offset %d: %w", offset, err)
@@ -32,6 +36,9 @@ func (p *partition[M]) load(ctx context.Context) (err error) {
 			break // the last records were removed (KAFKA-9065)
 		}
 		for b, err := range recordbatch.All(batches) {
+			if err == nil {
+				err = checkBatch(b, offset, end, offset == start)
+			}
 			if err != nil {
 				return fmt.Errorf("read offset %d: %w", offset, err)
 			}
@@ -50,6 +57,15 @@ func (p *partition[M]) load(ctx context.Context) (err error) {
 	}
 	p.logger.Log(ctx, level, "coordinator loaded", "records", records, "endOffset", end, "duration", p.c.cfg.Now().Sub(began))
 	return nil
+}
+
+// checkBatch returns an error if a batch is damaged. The checksum does not cover the offsets, so the batch must lie
+// between offset and end. Only the first batch of a log can begin earlier.
+func checkBatch(b recordbatch.Batch, offset, end int64, first bool) error {
+	if b.BaseOffset() < offset && !first || b.NextOffset() <= offset || b.NextOffset() > end {
+		return fmt.Errorf("the batch has the offsets %d to %d, outside of %d to %d", b.BaseOffset(), b.LastOffset(), offset, end-1)
+	}
+	return b.CheckCRC()
 }
 
 // replay applies the records of a batch from offset on, and returns their number.

@@ -1,6 +1,7 @@
 package coordinator_test
 
 import (
+	"cmp"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,6 +26,10 @@ type disk struct {
 	// moved is called when the high watermark has moved.
 	moved func()
 	reads int
+	// unreadable is the error for reads from offset 1 on.
+	unreadable error
+	// limit is max.message.bytes, or 0 for 1000.
+	limit int
 }
 
 // opened is the disk as the leader of one epoch sees it.
@@ -59,6 +64,9 @@ func (o opened) Read(offset int64) ([]byte, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.reads++
+	if offset > 0 && o.unreadable != nil {
+		return nil, o.unreadable
+	}
 	for _, b := range o.batches {
 		if b.NextOffset() > offset {
 			return b, nil
@@ -103,7 +111,18 @@ func (o opened) AppendMarker(m log.Marker) (int64, error) {
 	return o.Append(b)
 }
 
-func (opened) BatchBytesMax() int { return 1000 }
+func (o opened) BatchBytesMax() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return cmp.Or(o.limit, 1000)
+}
+
+// change calls f while no goroutine uses the disk.
+func (d *disk) change(f func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f()
+}
 
 // failWith sets the function that returns the error for an append, or nil.
 func (d *disk) failWith(fail func(recordbatch.Batch) error) {

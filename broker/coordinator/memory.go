@@ -53,9 +53,10 @@ func (m *Memory) allow(before, after int64, creates bool) (ok bool, used, limit 
 func (m *Memory) count(before, after int64, isLoaded bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.used += after - before; isLoaded {
-		m.loaded = max(m.loaded, m.limit) + after - before
+	if isLoaded {
+		m.loaded = max(m.loaded, min(m.limit, m.used)) + after - before
 	}
+	m.used += after - before
 	m.loaded = min(m.loaded, m.used)
 }
 
@@ -75,11 +76,15 @@ func (p *partition[M]) checkMemory(e *event, out machine.Output, size int64) err
 	}
 	p.c.warnings.Warn("memory", "the memory of the coordinators is used up; requests that need more are refused: increase coordinator.memory.max.bytes, or delete groups that are not needed",
 		"topic", p.c.cfg.Topic, "partition", p.id.Partition, "request", fmt.Sprintf("%T", e.call.Request), "requestBytes", now-size, "usedBytes", used, "limit", limit)
+	p.report(cause{kind: noMemory}, "requests are refused, because the coordinators use %d bytes: increase coordinator.memory.max.bytes, or delete groups that are not needed", used)
 	return errMemory
 }
 
 // countMemory updates the used memory after a change of the state to a size.
 func (p *partition[M]) countMemory(size int64, isLoaded bool) {
 	p.c.cfg.Memory.count(p.counted, size, isLoaded)
+	if size < p.counted {
+		p.solved(noMemory)
+	}
 	p.counted = size
 }

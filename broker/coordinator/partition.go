@@ -13,10 +13,15 @@ import (
 	"github.com/quorate/quorate/broker/coordinator/machine"
 	"github.com/quorate/quorate/broker/log"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/env"
 )
 
-// queueMax limits the requests of a partition that wait for its goroutine.
-const queueMax = 10_000
+const (
+	// queueMax limits the requests of a partition that wait for its goroutine.
+	queueMax = 10_000
+	// The pause after a failed load doubles from reloadPauseMin to reloadPauseMax.
+	reloadPauseMin, reloadPauseMax = 100 * time.Millisecond, 5 * time.Second
+)
 
 // partition is a led partition of the internal topic.
 type partition[M machine.Machine[M]] struct {
@@ -35,6 +40,10 @@ type partition[M machine.Machine[M]] struct {
 	// refusal is the error for new calls, or nil if the partition is active.
 	refusal error
 	image   *image.Image // the newest metadata image
+	// problems contains the reasons why requests are refused. Only the goroutine of run changes it.
+	problems map[cause]problem
+	// loadBegan is the time since which view is nil.
+	loadBegan time.Time
 
 	// The other fields belong to the goroutine of run.
 
@@ -52,6 +61,8 @@ type partition[M machine.Machine[M]] struct {
 	counted int64
 	// broken is set if the state does not match the log. It must then be loaded again.
 	broken bool
+	// refusedAtLimit is the value of max.message.bytes when records were last too large.
+	refusedAtLimit int
 }
 
 // event is something that changes the state of a partition: a call, a marker, or a task whose time has come.
@@ -66,20 +77,39 @@ type event struct {
 func (p *partition[M]) run(ctx context.Context) {
 	defer p.cancel()
 	for ctx.Err() == nil {
-		err := p.load(ctx)
-		if err == nil {
+		if p.loadCompletely(ctx) {
 			p.refuse(nil)
 			p.serve(ctx)
-		} else if ctx.Err() == nil {
-			if errors.Is(err, kerr.NotLeaderForPartition) {
-				p.logger.Info("another broker became the leader before the coordinator's state was loaded")
-			} else {
-				p.logger.Error("the coordinator's state cannot be loaded; the partition is not served until another election", "error", err)
-			}
-			p.refuse(kerr.NotCoordinator)
-			<-ctx.Done()
 		}
 		p.unload(ctx.Err() != nil)
+	}
+}
+
+// loadCompletely repeats the load until it succeeds, because another replica can repair a damaged log. It returns false
+// if ctx has ended.
+func (p *partition[M]) loadCompletely(ctx context.Context) bool {
+	for pause := reloadPauseMin; ; pause = min(2*pause, reloadPauseMax) {
+		err := p.load(ctx)
+		if ctx.Err() != nil {
+			return false
+		}
+		if err == nil {
+			p.solved(loadFailed)
+			return true
+		}
+		p.newest = p.c.empty // a partial state is never used
+		p.refuse(kerr.NotCoordinator)
+		switch changed := p.report(cause{kind: loadFailed}, "the state cannot be loaded: %v", err); {
+		case !changed:
+		case errors.Is(err, kerr.NotLeaderForPartition):
+			p.logger.Info("another broker became the leader before the coordinator's state was loaded")
+		default:
+			p.logger.Error("the coordinator's state cannot be loaded; the partition is not served until a retry succeeds", "error", err)
+		}
+		env.Sleep(ctx, pause)
+		if ctx.Err() != nil {
+			return false
+		}
 	}
 }
 
@@ -139,6 +169,9 @@ func (p *partition[M]) take(events []event, now time.Time) []event {
 // release sends the responses whose records are replicated, and those that have waited too long.
 func (p *partition[M]) release(ctx context.Context) {
 	if high, err := p.journal.HighWatermark(); err == nil && ctx.Err() == nil {
+		if high > p.high || high >= p.end {
+			p.solved(notReplicated)
+		}
 		p.high = high
 		answers, outcomes := p.waiting.replicated(high)
 		if n := len(outcomes); n > 0 {
@@ -154,7 +187,11 @@ func (p *partition[M]) release(ctx context.Context) {
 			}
 		}
 	}
-	for _, a := range p.waiting.late(p.c.cfg.Now()) {
+	late := p.waiting.late(p.c.cfg.Now())
+	if len(late) > 0 {
+		p.report(cause{kind: notReplicated}, "records were not replicated within %v (offsets.commit.timeout.ms)", p.c.cfg.ReplicationMax)
+	}
+	for _, a := range late {
 		a.reply(nil, kerr.CoordinatorNotAvailable)
 	}
 }
@@ -217,7 +254,7 @@ func (p *partition[M]) signal() {
 // not led any more, new calls get the same error, otherwise COORDINATOR_LOAD_IN_PROGRESS.
 func (p *partition[M]) unload(ended bool) {
 	p.mu.Lock()
-	p.refusal = kerr.CoordinatorLoadInProgress
+	p.refusal, p.loadBegan = kerr.CoordinatorLoadInProgress, p.c.cfg.Now()
 	if ended {
 		p.refusal = kerr.NotCoordinator
 	}

@@ -190,6 +190,16 @@ func (g *classicGroup) subscription(s *State) subscription {
 	return sub
 }
 
+// topicsOf returns the topics to which a consumer is subscribed, in order. It returns nil for other members. The rest of
+// the metadata, such as the owned partitions, differs after each restart of a member.
+func (g *classicGroup) topicsOf(m *member) []string {
+	v := kmsg.NewConsumerMemberMetadata()
+	if g.protocolType != consumerProtocol || v.ReadFrom(m.metadata(g.protocol)) != nil {
+		return nil
+	}
+	return sortedNames(v.Topics)
+}
+
 // protocolIndex returns the position of a protocol in the member's list, or -1.
 func (m *member) protocolIndex(name string) int {
 	return slices.IndexFunc(m.protocols, func(p protocol) bool { return p.name == name })

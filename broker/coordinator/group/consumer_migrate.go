@@ -106,13 +106,13 @@ func (s *State) upgradeMember(m *member, g *classicGroup) (consumerMember, bool)
 }
 
 // downgrade changes the protocol of a group after the last member with the consumer protocol has left. The other members
-// keep their assignments until the rebalance that follows.
+// keep their assignments until the rebalance that follows. If the record of a classic group could not contain all members,
+// the group keeps its protocol, and the coordinator continues to compute the assignments.
 func (d *draft) downgrade(g *consumerGroup) {
 	// No member has an epoch after assignmentEpoch, and members that have reached it can still commit offsets.
 	next := classicGroup{id: g.id, protocolType: consumerProtocol, generation: g.assignmentEpoch, sinceMs: d.now.UnixMilli()}
 	var members []*member
 	for c := range d.consumersOf(g.id) {
-		d.stopTimers(c)
 		m := &member{
 			group: c.group, id: c.id, instanceID: c.instanceID, clientID: c.clientID, clientHost: c.clientHost,
 			rebalanceTimeout: milliseconds(c.rebalanceTimeoutMs), sessionTimeout: milliseconds(c.classic.sessionTimeoutMs),
@@ -124,9 +124,16 @@ func (d *draft) downgrade(g *consumerGroup) {
 		members = append(members, m)
 	}
 	next.protocol = selectProtocol(members)
+	record := next.record(members)
+	if d.bytesMax > 0 && len(record.Key)+len(record.Value) > d.bytesMax {
+		return
+	}
+	for c := range d.consumersOf(g.id) {
+		d.stopTimers(c)
+	}
 	d.apply(g.tombstones(d.State)...)
 	// The group has no leader, so this coordinator or the next one starts a rebalance: see [classicEdit.resume].
-	d.apply(next.record(members))
+	d.apply(record)
 	d.setTimer(timerPrefix+g.id, d.now)
 }
 

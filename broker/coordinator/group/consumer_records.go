@@ -98,7 +98,7 @@ func (v *memberValue) fields(c *codec) {
 	c.nullable(&v.assignor)
 	c.tags(tag{0, v.classic != nil, func(c *codec) {
 		present := int8(1)
-		if c.int8(&present); present < 0 {
+		if c.int8(&present); present <= 0 { // Kafka writes null as 0 in a tagged field
 			return
 		}
 		if c.reading {

@@ -23,8 +23,6 @@ type decision struct {
 	out machine.Output
 	// bytes is the size of the keys and values in out.Records.
 	bytes int
-	// bytesMax is the largest size of all records, or 0 if there is no limit.
-	bytesMax int
 	// mayDescribe is [machine.Call.MayDescribe].
 	mayDescribe func(im *image.Image, topic string) bool
 }
@@ -45,7 +43,8 @@ func (s *State) Handle(now time.Time, c machine.Call) machine.Output {
 	if resp, ok := s.read(c, true); ok {
 		return machine.Output{Answers: []machine.Answer{{Call: c.ID, Response: resp}}}
 	}
-	d := &decision{State: s, now: now, bytesMax: c.BatchBytesMax, mayDescribe: c.MayDescribe}
+	s.bytesMax = c.BatchBytesMax
+	d := &decision{State: s, now: now, mayDescribe: c.MayDescribe}
 	if req, ok := c.Request.(*kmsg.JoinGroupRequest); ok && len(req.Protocols) > protocolsMax {
 		resp := req.ResponseKind().(*kmsg.JoinGroupResponse)
 		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code
@@ -151,6 +150,9 @@ func (s *State) MetadataChanged(now time.Time, im *image.Image) machine.Output {
 	s.metadata = im
 	return d.out
 }
+
+// SetBatchBytesMax implements [machine.Limited].
+func (s *State) SetBatchBytesMax(bytes int) { s.bytesMax = bytes }
 
 // Expire implements [machine.Machine].
 func (s *State) Expire(now time.Time, key string) machine.Output {

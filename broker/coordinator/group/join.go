@@ -45,6 +45,9 @@ func (d *decision) joinGroup(c machine.Call, req *kmsg.JoinGroupRequest) {
 		refuse(req.MemberID, kerr.UnknownMemberID)
 	case e.isFull(known), !e.fits(req, known):
 		refuse("", kerr.GroupMaxSizeReached)
+		if e.isOversized() {
+			e.tooLarge(e.g.oversized.bytes)
+		}
 		if known != nil {
 			e.remove([]removal{{known, "the group is full"}})
 		}
@@ -81,7 +84,7 @@ func refuseJoin(version int16, memberID string, err *kerr.Error) kmsg.Response {
 // that join first get the places.
 func (e *classicEdit) isFull(m *member) bool {
 	limit := e.config.MaxSize
-	if o := e.g.oversized; e.bytesMax > 0 && o.bytes > e.bytesMax {
+	if o := e.g.oversized; e.isOversized() {
 		limit = min(cmp.Or(limit, o.members), max(1, o.members*e.bytesMax/o.bytes))
 	}
 	switch {
@@ -92,6 +95,14 @@ func (e *classicEdit) isFull(m *member) bool {
 	default:
 		return e.g.members >= limit && m == nil
 	}
+}
+
+// isOversized reports whether the size of the group's record limits the number of members.
+func (e *classicEdit) isOversized() bool { return e.bytesMax > 0 && e.g.oversized.bytes > e.bytesMax }
+
+// tooLarge reports to the operator that the group refuses members because its record would have this size.
+func (e *classicEdit) tooLarge(bytes int) {
+	e.out.TooLarge = &machine.TooLarge{ID: e.g.id, Bytes: bytes}
 }
 
 // fits reports whether the record of the group can contain the metadata of all members, with that of the request. known is
@@ -106,6 +117,9 @@ func (e *classicEdit) fits(req *kmsg.JoinGroupRequest, known *member) bool {
 		if m != known {
 			size += len(m.metadata(smallest.Name))
 		}
+	}
+	if size > e.bytesMax {
+		e.tooLarge(size)
 	}
 	return size <= e.bytesMax
 }
@@ -167,8 +181,9 @@ func (e *classicEdit) rejoin(c machine.Call, req *kmsg.JoinGroupRequest, m membe
 // replaceStatic handles the first request of a static member that was restarted. The new process has no member id yet. It
 // gets a new one, and the place of the old process.
 //
-// This starts no rebalance if the group is stable and would choose the same protocol. The group is then stored with the
-// new member id, so that the old one does not come back with another coordinator.
+// This starts no rebalance if the group is stable and would choose the same protocol, and the member subscribes to the same
+// topics (KAFKA-12759). The group is then stored with the new member id, so that the old one does not come back with
+// another coordinator.
 func (e *classicEdit) replaceStatic(c machine.Call, req *kmsg.JoinGroupRequest, old *member) {
 	id := e.newMemberID(req.Group, c)
 	m := *old
@@ -184,7 +199,7 @@ func (e *classicEdit) replaceStatic(c machine.Call, req *kmsg.JoinGroupRequest, 
 	e.renew(&m)
 	e.put(m)
 	members := slices.Collect(e.membersOf(e.g.id))
-	if e.g.state != stable || selectProtocol(members) != e.g.protocol {
+	if e.g.state != stable || selectProtocol(members) != e.g.protocol || !slices.Equal(e.g.topicsOf(old), e.g.topicsOf(&m)) {
 		m.join, m.deadline = &parked{c.ID, req.Version}, time.Time{}
 		e.put(m)
 		e.rebalance(id, reason("a static member was restarted", req.Reason))

@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"math"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,7 +36,7 @@ func (d *decision) offsetCommit(req *kmsg.OffsetCommitRequest) kmsg.Response {
 	refused := d.checkCommit(&c)
 	expiresMs := int64(-1)
 	if req.Version >= 2 && req.Version <= 4 && req.RetentionTimeMillis >= 0 {
-		expiresMs = d.now.UnixMilli() + req.RetentionTimeMillis
+		expiresMs = d.now.UnixMilli() + min(req.RetentionTimeMillis, math.MaxInt64-d.now.UnixMilli())
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	for _, t := range req.Topics {

@@ -20,6 +20,8 @@ type State struct {
 	// metadata is the newest metadata image, or nil before the first one.
 	metadata    *image.Image
 	leaderEpoch image.LeaderEpoch
+	// bytesMax is the largest size of a record, or 0 if there is no limit.
+	bytesMax int
 
 	// groups contains the groups that have members, records or offsets.
 	groups *machine.Tree[group]

@@ -86,6 +86,7 @@ func (e *classicEdit) assign(list []kmsg.SyncGroupRequestGroupAssignment) {
 	record := next.record(members)
 	if size := len(record.Key) + len(record.Value); e.bytesMax > 0 && size > e.bytesMax && len(members) > 1 {
 		e.g.oversized = oversized{len(members), size}
+		e.tooLarge(size)
 		e.rebalance("", fmt.Sprintf("the record of the group would have %d bytes, so some members must leave: increase max.message.bytes of __consumer_offsets", size))
 		return
 	}

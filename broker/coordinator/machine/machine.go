@@ -85,6 +85,21 @@ type Output struct {
 	// Creates is set if the call creates a group or a transactional id. When the memory of the coordinators runs low, such
 	// calls are refused first.
 	Creates bool
+	// TooLarge is set if the machine has refused something because of [Call].BatchBytesMax.
+	TooLarge *TooLarge
+}
+
+// TooLarge describes records that do not fit into one batch.
+type TooLarge struct {
+	// ID is the id of the group or the transactional id.
+	ID    string
+	Bytes int
+}
+
+// Limited is a [Machine] whose timers need [Call].BatchBytesMax.
+type Limited interface {
+	// SetBatchBytesMax is called before Expire.
+	SetBatchBytesMax(bytes int)
 }
 
 // Record is a new record for the log. If Value is nil, the record deletes the key.

@@ -109,6 +109,11 @@ func NewStatus(quorum Quorum, brokers []*controllerpb.BrokerDescription, topics 
 	s.findWaiting(topics)
 	s.findLosses(topics)
 	s.findDamage(topics)
+	for _, n := range nodes {
+		if !s.isDown(n.GetNodeId()) {
+			s.Attention = append(s.Attention, coordinatorProblems(n)...)
+		}
+	}
 	return s
 }
 

@@ -52,7 +52,7 @@ func (o RunOptions) services(id Identity) ([]service, error) {
 			return nil, err
 		}
 		if b != nil { // both roles share one GRPC server
-			n.Attach(quorum.Attachment{Register: b.RegisterServices, Wait: b.WaitMetadata})
+			n.Attach(quorum.Attachment{Register: b.RegisterServices, Wait: b.WaitMetadata, Status: b.AddStatus})
 		}
 		out = append(out, n)
 	}

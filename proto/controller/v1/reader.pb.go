@@ -3019,10 +3019,12 @@ type NodeStatusResponse struct {
 	DiskSizeBytes int64 `protobuf:"varint,24,opt,name=disk_size_bytes,json=diskSizeBytes,proto3" json:"disk_size_bytes,omitempty"`
 	DiskFreeBytes int64 `protobuf:"varint,25,opt,name=disk_free_bytes,json=diskFreeBytes,proto3" json:"disk_free_bytes,omitempty"`
 	// Pending changes of the quorum. Only the active controller returns them.
-	Changes       []*QuorumChange   `protobuf:"bytes,14,rep,name=changes,proto3" json:"changes,omitempty"`
-	Listeners     []*ListenerStatus `protobuf:"bytes,26,rep,name=listeners,proto3" json:"listeners,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Changes   []*QuorumChange   `protobuf:"bytes,14,rep,name=changes,proto3" json:"changes,omitempty"`
+	Listeners []*ListenerStatus `protobuf:"bytes,26,rep,name=listeners,proto3" json:"listeners,omitempty"`
+	// On a broker: the reasons why its coordinators of groups and transactions refuse requests.
+	CoordinatorProblems []*CoordinatorProblem `protobuf:"bytes,80,rep,name=coordinator_problems,json=coordinatorProblems,proto3" json:"coordinator_problems,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *NodeStatusResponse) Reset() {
@@ -3202,6 +3204,74 @@ func (x *NodeStatusResponse) GetListeners() []*ListenerStatus {
 	return nil
 }
 
+func (x *NodeStatusResponse) GetCoordinatorProblems() []*CoordinatorProblem {
+	if x != nil {
+		return x.CoordinatorProblems
+	}
+	return nil
+}
+
+// CoordinatorProblem is a reason why a partition of an internal topic does not serve some or all requests.
+type CoordinatorProblem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition     int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CoordinatorProblem) Reset() {
+	*x = CoordinatorProblem{}
+	mi := &file_controller_v1_reader_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CoordinatorProblem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CoordinatorProblem) ProtoMessage() {}
+
+func (x *CoordinatorProblem) ProtoReflect() protoreflect.Message {
+	mi := &file_controller_v1_reader_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CoordinatorProblem.ProtoReflect.Descriptor instead.
+func (*CoordinatorProblem) Descriptor() ([]byte, []int) {
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *CoordinatorProblem) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *CoordinatorProblem) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *CoordinatorProblem) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // ListenerStatus describes how a listener of a node is protected.
 type ListenerStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3216,7 +3286,7 @@ type ListenerStatus struct {
 
 func (x *ListenerStatus) Reset() {
 	*x = ListenerStatus{}
-	mi := &file_controller_v1_reader_proto_msgTypes[43]
+	mi := &file_controller_v1_reader_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3228,7 +3298,7 @@ func (x *ListenerStatus) String() string {
 func (*ListenerStatus) ProtoMessage() {}
 
 func (x *ListenerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[43]
+	mi := &file_controller_v1_reader_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3241,7 +3311,7 @@ func (x *ListenerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListenerStatus.ProtoReflect.Descriptor instead.
 func (*ListenerStatus) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{43}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListenerStatus) GetName() string {
@@ -3278,7 +3348,7 @@ type QuorumChange struct {
 
 func (x *QuorumChange) Reset() {
 	*x = QuorumChange{}
-	mi := &file_controller_v1_reader_proto_msgTypes[44]
+	mi := &file_controller_v1_reader_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3290,7 +3360,7 @@ func (x *QuorumChange) String() string {
 func (*QuorumChange) ProtoMessage() {}
 
 func (x *QuorumChange) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[44]
+	mi := &file_controller_v1_reader_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3303,7 +3373,7 @@ func (x *QuorumChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumChange.ProtoReflect.Descriptor instead.
 func (*QuorumChange) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{44}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *QuorumChange) GetWhat() string {
@@ -3334,7 +3404,7 @@ type QuorumMember struct {
 
 func (x *QuorumMember) Reset() {
 	*x = QuorumMember{}
-	mi := &file_controller_v1_reader_proto_msgTypes[45]
+	mi := &file_controller_v1_reader_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3346,7 +3416,7 @@ func (x *QuorumMember) String() string {
 func (*QuorumMember) ProtoMessage() {}
 
 func (x *QuorumMember) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[45]
+	mi := &file_controller_v1_reader_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3359,7 +3429,7 @@ func (x *QuorumMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumMember.ProtoReflect.Descriptor instead.
 func (*QuorumMember) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{45}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *QuorumMember) GetNodeId() int32 {
@@ -3408,7 +3478,7 @@ type WaitMetadataRequest struct {
 
 func (x *WaitMetadataRequest) Reset() {
 	*x = WaitMetadataRequest{}
-	mi := &file_controller_v1_reader_proto_msgTypes[46]
+	mi := &file_controller_v1_reader_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3420,7 +3490,7 @@ func (x *WaitMetadataRequest) String() string {
 func (*WaitMetadataRequest) ProtoMessage() {}
 
 func (x *WaitMetadataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[46]
+	mi := &file_controller_v1_reader_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3433,7 +3503,7 @@ func (x *WaitMetadataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitMetadataRequest.ProtoReflect.Descriptor instead.
 func (*WaitMetadataRequest) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{46}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *WaitMetadataRequest) GetMetadataOffset() int64 {
@@ -3459,7 +3529,7 @@ type WaitMetadataResponse struct {
 
 func (x *WaitMetadataResponse) Reset() {
 	*x = WaitMetadataResponse{}
-	mi := &file_controller_v1_reader_proto_msgTypes[47]
+	mi := &file_controller_v1_reader_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3471,7 +3541,7 @@ func (x *WaitMetadataResponse) String() string {
 func (*WaitMetadataResponse) ProtoMessage() {}
 
 func (x *WaitMetadataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[47]
+	mi := &file_controller_v1_reader_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3484,7 +3554,7 @@ func (x *WaitMetadataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitMetadataResponse.ProtoReflect.Descriptor instead.
 func (*WaitMetadataResponse) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{47}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *WaitMetadataResponse) GetMetadataOffset() int64 {
@@ -3504,7 +3574,7 @@ type DescribeAclsRequest struct {
 
 func (x *DescribeAclsRequest) Reset() {
 	*x = DescribeAclsRequest{}
-	mi := &file_controller_v1_reader_proto_msgTypes[48]
+	mi := &file_controller_v1_reader_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3516,7 +3586,7 @@ func (x *DescribeAclsRequest) String() string {
 func (*DescribeAclsRequest) ProtoMessage() {}
 
 func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[48]
+	mi := &file_controller_v1_reader_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3529,7 +3599,7 @@ func (x *DescribeAclsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeAclsRequest) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{48}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DescribeAclsRequest) GetOptions() *ReadOptions {
@@ -3557,7 +3627,7 @@ type DescribeAclsResponse struct {
 
 func (x *DescribeAclsResponse) Reset() {
 	*x = DescribeAclsResponse{}
-	mi := &file_controller_v1_reader_proto_msgTypes[49]
+	mi := &file_controller_v1_reader_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3569,7 +3639,7 @@ func (x *DescribeAclsResponse) String() string {
 func (*DescribeAclsResponse) ProtoMessage() {}
 
 func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[49]
+	mi := &file_controller_v1_reader_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3582,7 +3652,7 @@ func (x *DescribeAclsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeAclsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeAclsResponse) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{49}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DescribeAclsResponse) GetMetadataOffset() int64 {
@@ -3608,7 +3678,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_controller_v1_reader_proto_msgTypes[50]
+	mi := &file_controller_v1_reader_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3620,7 +3690,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[50]
+	mi := &file_controller_v1_reader_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3633,7 +3703,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{50}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ListUsersRequest) GetOptions() *ReadOptions {
@@ -3654,7 +3724,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_controller_v1_reader_proto_msgTypes[51]
+	mi := &file_controller_v1_reader_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3666,7 +3736,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[51]
+	mi := &file_controller_v1_reader_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3679,7 +3749,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{51}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListUsersResponse) GetMetadataOffset() int64 {
@@ -3707,7 +3777,7 @@ type CredentialDescription struct {
 
 func (x *CredentialDescription) Reset() {
 	*x = CredentialDescription{}
-	mi := &file_controller_v1_reader_proto_msgTypes[52]
+	mi := &file_controller_v1_reader_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3719,7 +3789,7 @@ func (x *CredentialDescription) String() string {
 func (*CredentialDescription) ProtoMessage() {}
 
 func (x *CredentialDescription) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[52]
+	mi := &file_controller_v1_reader_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3732,7 +3802,7 @@ func (x *CredentialDescription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CredentialDescription.ProtoReflect.Descriptor instead.
 func (*CredentialDescription) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{52}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CredentialDescription) GetUser() string {
@@ -3771,7 +3841,7 @@ type CheckAccessRequest struct {
 
 func (x *CheckAccessRequest) Reset() {
 	*x = CheckAccessRequest{}
-	mi := &file_controller_v1_reader_proto_msgTypes[53]
+	mi := &file_controller_v1_reader_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3783,7 +3853,7 @@ func (x *CheckAccessRequest) String() string {
 func (*CheckAccessRequest) ProtoMessage() {}
 
 func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[53]
+	mi := &file_controller_v1_reader_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3796,7 +3866,7 @@ func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessRequest.ProtoReflect.Descriptor instead.
 func (*CheckAccessRequest) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{53}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CheckAccessRequest) GetOptions() *ReadOptions {
@@ -3858,7 +3928,7 @@ type CheckAccessResponse struct {
 
 func (x *CheckAccessResponse) Reset() {
 	*x = CheckAccessResponse{}
-	mi := &file_controller_v1_reader_proto_msgTypes[54]
+	mi := &file_controller_v1_reader_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3870,7 +3940,7 @@ func (x *CheckAccessResponse) String() string {
 func (*CheckAccessResponse) ProtoMessage() {}
 
 func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_controller_v1_reader_proto_msgTypes[54]
+	mi := &file_controller_v1_reader_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3883,7 +3953,7 @@ func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessResponse.ProtoReflect.Descriptor instead.
 func (*CheckAccessResponse) Descriptor() ([]byte, []int) {
-	return file_controller_v1_reader_proto_rawDescGZIP(), []int{54}
+	return file_controller_v1_reader_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CheckAccessResponse) GetMetadataOffset() int64 {
@@ -4121,7 +4191,7 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"_at_offset\"'\n" +
 	"\x11DumpImageResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"\x13\n" +
-	"\x11NodeStatusRequest\"\xb3\a\n" +
+	"\x11NodeStatusRequest\"\x91\b\n" +
 	"\x12NodeStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -4145,8 +4215,13 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"\x0fdisk_size_bytes\x18\x18 \x01(\x03R\rdiskSizeBytes\x12&\n" +
 	"\x0fdisk_free_bytes\x18\x19 \x01(\x03R\rdiskFreeBytes\x12=\n" +
 	"\achanges\x18\x0e \x03(\v2#.quorate.controller.v1.QuorumChangeR\achanges\x12C\n" +
-	"\tlisteners\x18\x1a \x03(\v2%.quorate.controller.v1.ListenerStatusR\tlistenersB\x14\n" +
-	"\x12_active_controller\"m\n" +
+	"\tlisteners\x18\x1a \x03(\v2%.quorate.controller.v1.ListenerStatusR\tlisteners\x12\\\n" +
+	"\x14coordinator_problems\x18P \x03(\v2).quorate.controller.v1.CoordinatorProblemR\x13coordinatorProblemsB\x14\n" +
+	"\x12_active_controller\"`\n" +
+	"\x12CoordinatorProblem\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"m\n" +
 	"\x0eListenerStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x11security_protocol\x18\x02 \x01(\tR\x10securityProtocol\x12\x1a\n" +
@@ -4256,7 +4331,7 @@ func file_controller_v1_reader_proto_rawDescGZIP() []byte {
 }
 
 var file_controller_v1_reader_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_controller_v1_reader_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_controller_v1_reader_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_controller_v1_reader_proto_goTypes = []any{
 	(PartitionState)(0),               // 0: quorate.controller.v1.PartitionState
 	(ReplicaState)(0),                 // 1: quorate.controller.v1.ReplicaState
@@ -4305,47 +4380,48 @@ var file_controller_v1_reader_proto_goTypes = []any{
 	(*DumpImageResponse)(nil),         // 44: quorate.controller.v1.DumpImageResponse
 	(*NodeStatusRequest)(nil),         // 45: quorate.controller.v1.NodeStatusRequest
 	(*NodeStatusResponse)(nil),        // 46: quorate.controller.v1.NodeStatusResponse
-	(*ListenerStatus)(nil),            // 47: quorate.controller.v1.ListenerStatus
-	(*QuorumChange)(nil),              // 48: quorate.controller.v1.QuorumChange
-	(*QuorumMember)(nil),              // 49: quorate.controller.v1.QuorumMember
-	(*WaitMetadataRequest)(nil),       // 50: quorate.controller.v1.WaitMetadataRequest
-	(*WaitMetadataResponse)(nil),      // 51: quorate.controller.v1.WaitMetadataResponse
-	(*DescribeAclsRequest)(nil),       // 52: quorate.controller.v1.DescribeAclsRequest
-	(*DescribeAclsResponse)(nil),      // 53: quorate.controller.v1.DescribeAclsResponse
-	(*ListUsersRequest)(nil),          // 54: quorate.controller.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),         // 55: quorate.controller.v1.ListUsersResponse
-	(*CredentialDescription)(nil),     // 56: quorate.controller.v1.CredentialDescription
-	(*CheckAccessRequest)(nil),        // 57: quorate.controller.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),       // 58: quorate.controller.v1.CheckAccessResponse
-	(*v1.Partition)(nil),              // 59: quorate.metadata.v1.Partition
-	(*v1.ReplicaDamage)(nil),          // 60: quorate.metadata.v1.ReplicaDamage
-	(*v1.Loss)(nil),                   // 61: quorate.metadata.v1.Loss
-	(*v1.OffsetRange)(nil),            // 62: quorate.metadata.v1.OffsetRange
-	(*EntryFrame)(nil),                // 63: quorate.controller.v1.EntryFrame
-	(v1.ChangeReason)(0),              // 64: quorate.metadata.v1.ChangeReason
-	(*v1.Cause)(nil),                  // 65: quorate.metadata.v1.Cause
-	(*v1.BrokerIds)(nil),              // 66: quorate.metadata.v1.BrokerIds
-	(*v1.RegisterBroker)(nil),         // 67: quorate.metadata.v1.RegisterBroker
-	(v1.ResourceType)(0),              // 68: quorate.metadata.v1.ResourceType
-	(*Error)(nil),                     // 69: quorate.controller.v1.Error
-	(*ActiveController)(nil),          // 70: quorate.controller.v1.ActiveController
-	(*v1.RemovedController)(nil),      // 71: quorate.metadata.v1.RemovedController
-	(*AclFilter)(nil),                 // 72: quorate.controller.v1.AclFilter
-	(*v1.Acl)(nil),                    // 73: quorate.metadata.v1.Acl
-	(v1.ScramMechanism)(0),            // 74: quorate.metadata.v1.ScramMechanism
-	(v1.AclOperation)(0),              // 75: quorate.metadata.v1.AclOperation
-	(v1.AclResourceType)(0),           // 76: quorate.metadata.v1.AclResourceType
+	(*CoordinatorProblem)(nil),        // 47: quorate.controller.v1.CoordinatorProblem
+	(*ListenerStatus)(nil),            // 48: quorate.controller.v1.ListenerStatus
+	(*QuorumChange)(nil),              // 49: quorate.controller.v1.QuorumChange
+	(*QuorumMember)(nil),              // 50: quorate.controller.v1.QuorumMember
+	(*WaitMetadataRequest)(nil),       // 51: quorate.controller.v1.WaitMetadataRequest
+	(*WaitMetadataResponse)(nil),      // 52: quorate.controller.v1.WaitMetadataResponse
+	(*DescribeAclsRequest)(nil),       // 53: quorate.controller.v1.DescribeAclsRequest
+	(*DescribeAclsResponse)(nil),      // 54: quorate.controller.v1.DescribeAclsResponse
+	(*ListUsersRequest)(nil),          // 55: quorate.controller.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),         // 56: quorate.controller.v1.ListUsersResponse
+	(*CredentialDescription)(nil),     // 57: quorate.controller.v1.CredentialDescription
+	(*CheckAccessRequest)(nil),        // 58: quorate.controller.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),       // 59: quorate.controller.v1.CheckAccessResponse
+	(*v1.Partition)(nil),              // 60: quorate.metadata.v1.Partition
+	(*v1.ReplicaDamage)(nil),          // 61: quorate.metadata.v1.ReplicaDamage
+	(*v1.Loss)(nil),                   // 62: quorate.metadata.v1.Loss
+	(*v1.OffsetRange)(nil),            // 63: quorate.metadata.v1.OffsetRange
+	(*EntryFrame)(nil),                // 64: quorate.controller.v1.EntryFrame
+	(v1.ChangeReason)(0),              // 65: quorate.metadata.v1.ChangeReason
+	(*v1.Cause)(nil),                  // 66: quorate.metadata.v1.Cause
+	(*v1.BrokerIds)(nil),              // 67: quorate.metadata.v1.BrokerIds
+	(*v1.RegisterBroker)(nil),         // 68: quorate.metadata.v1.RegisterBroker
+	(v1.ResourceType)(0),              // 69: quorate.metadata.v1.ResourceType
+	(*Error)(nil),                     // 70: quorate.controller.v1.Error
+	(*ActiveController)(nil),          // 71: quorate.controller.v1.ActiveController
+	(*v1.RemovedController)(nil),      // 72: quorate.metadata.v1.RemovedController
+	(*AclFilter)(nil),                 // 73: quorate.controller.v1.AclFilter
+	(*v1.Acl)(nil),                    // 74: quorate.metadata.v1.Acl
+	(v1.ScramMechanism)(0),            // 75: quorate.metadata.v1.ScramMechanism
+	(v1.AclOperation)(0),              // 76: quorate.metadata.v1.AclOperation
+	(v1.AclResourceType)(0),           // 77: quorate.metadata.v1.AclResourceType
 }
 var file_controller_v1_reader_proto_depIdxs = []int32{
 	4,  // 0: quorate.controller.v1.DescribeTopicsRequest.options:type_name -> quorate.controller.v1.ReadOptions
 	7,  // 1: quorate.controller.v1.DescribeTopicsResponse.topics:type_name -> quorate.controller.v1.TopicDescription
 	8,  // 2: quorate.controller.v1.TopicDescription.configs:type_name -> quorate.controller.v1.ConfigValue
 	9,  // 3: quorate.controller.v1.TopicDescription.partitions:type_name -> quorate.controller.v1.PartitionDescription
-	59, // 4: quorate.controller.v1.PartitionDescription.state:type_name -> quorate.metadata.v1.Partition
+	60, // 4: quorate.controller.v1.PartitionDescription.state:type_name -> quorate.metadata.v1.Partition
 	0,  // 5: quorate.controller.v1.PartitionDescription.partition_state:type_name -> quorate.controller.v1.PartitionState
 	10, // 6: quorate.controller.v1.PartitionDescription.replica_states:type_name -> quorate.controller.v1.ReplicaStatus
-	60, // 7: quorate.controller.v1.PartitionDescription.damage:type_name -> quorate.metadata.v1.ReplicaDamage
-	61, // 8: quorate.controller.v1.PartitionDescription.losses:type_name -> quorate.metadata.v1.Loss
+	61, // 7: quorate.controller.v1.PartitionDescription.damage:type_name -> quorate.metadata.v1.ReplicaDamage
+	62, // 8: quorate.controller.v1.PartitionDescription.losses:type_name -> quorate.metadata.v1.Loss
 	1,  // 9: quorate.controller.v1.ReplicaStatus.state:type_name -> quorate.controller.v1.ReplicaState
 	4,  // 10: quorate.controller.v1.DescribeFeaturesRequest.options:type_name -> quorate.controller.v1.ReadOptions
 	13, // 11: quorate.controller.v1.DescribeFeaturesResponse.features:type_name -> quorate.controller.v1.FeatureDescription
@@ -4355,9 +4431,9 @@ var file_controller_v1_reader_proto_depIdxs = []int32{
 	10, // 15: quorate.controller.v1.DeletingTopic.replicas:type_name -> quorate.controller.v1.ReplicaStatus
 	4,  // 16: quorate.controller.v1.CheckStopRequest.options:type_name -> quorate.controller.v1.ReadOptions
 	20, // 17: quorate.controller.v1.CheckStopResponse.harms:type_name -> quorate.controller.v1.StopHarm
-	62, // 18: quorate.controller.v1.StopHarm.last_copy:type_name -> quorate.metadata.v1.OffsetRange
+	63, // 18: quorate.controller.v1.StopHarm.last_copy:type_name -> quorate.metadata.v1.OffsetRange
 	4,  // 19: quorate.controller.v1.ReadLogRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	63, // 20: quorate.controller.v1.ReadLogResponse.entry:type_name -> quorate.controller.v1.EntryFrame
+	64, // 20: quorate.controller.v1.ReadLogResponse.entry:type_name -> quorate.controller.v1.EntryFrame
 	23, // 21: quorate.controller.v1.ReadLogResponse.gap:type_name -> quorate.controller.v1.HistoryGap
 	4,  // 22: quorate.controller.v1.ReadHistoryRequest.options:type_name -> quorate.controller.v1.ReadOptions
 	26, // 23: quorate.controller.v1.ReadHistoryResponse.head:type_name -> quorate.controller.v1.HistoryHead
@@ -4366,77 +4442,78 @@ var file_controller_v1_reader_proto_depIdxs = []int32{
 	27, // 26: quorate.controller.v1.HistoryHead.former:type_name -> quorate.controller.v1.FormerTopic
 	2,  // 27: quorate.controller.v1.PartitionEvent.kind:type_name -> quorate.controller.v1.PartitionEventKind
 	30, // 28: quorate.controller.v1.PartitionEvent.changes:type_name -> quorate.controller.v1.FieldChange
-	64, // 29: quorate.controller.v1.PartitionEvent.reason:type_name -> quorate.metadata.v1.ChangeReason
-	65, // 30: quorate.controller.v1.PartitionEvent.cause:type_name -> quorate.metadata.v1.Cause
+	65, // 29: quorate.controller.v1.PartitionEvent.reason:type_name -> quorate.metadata.v1.ChangeReason
+	66, // 30: quorate.controller.v1.PartitionEvent.cause:type_name -> quorate.metadata.v1.Cause
 	29, // 31: quorate.controller.v1.PartitionEvent.replica_states:type_name -> quorate.controller.v1.ReplicaTransition
 	31, // 32: quorate.controller.v1.FieldChange.old:type_name -> quorate.controller.v1.HistoryValue
 	31, // 33: quorate.controller.v1.FieldChange.new:type_name -> quorate.controller.v1.HistoryValue
-	66, // 34: quorate.controller.v1.HistoryValue.ids:type_name -> quorate.metadata.v1.BrokerIds
+	67, // 34: quorate.controller.v1.HistoryValue.ids:type_name -> quorate.metadata.v1.BrokerIds
 	4,  // 35: quorate.controller.v1.ListBrokersRequest.options:type_name -> quorate.controller.v1.ReadOptions
 	34, // 36: quorate.controller.v1.ListBrokersResponse.brokers:type_name -> quorate.controller.v1.BrokerDescription
-	67, // 37: quorate.controller.v1.BrokerDescription.registration:type_name -> quorate.metadata.v1.RegisterBroker
+	68, // 37: quorate.controller.v1.BrokerDescription.registration:type_name -> quorate.metadata.v1.RegisterBroker
 	4,  // 38: quorate.controller.v1.ListReassignmentsRequest.options:type_name -> quorate.controller.v1.ReadOptions
 	37, // 39: quorate.controller.v1.ListReassignmentsResponse.reassignments:type_name -> quorate.controller.v1.Reassignment
-	59, // 40: quorate.controller.v1.Reassignment.state:type_name -> quorate.metadata.v1.Partition
+	60, // 40: quorate.controller.v1.Reassignment.state:type_name -> quorate.metadata.v1.Partition
 	4,  // 41: quorate.controller.v1.DescribeConfigsRequest.options:type_name -> quorate.controller.v1.ReadOptions
 	39, // 42: quorate.controller.v1.DescribeConfigsRequest.resources:type_name -> quorate.controller.v1.ConfigResource
-	68, // 43: quorate.controller.v1.ConfigResource.type:type_name -> quorate.metadata.v1.ResourceType
+	69, // 43: quorate.controller.v1.ConfigResource.type:type_name -> quorate.metadata.v1.ResourceType
 	41, // 44: quorate.controller.v1.DescribeConfigsResponse.resources:type_name -> quorate.controller.v1.ConfigResourceDescription
-	68, // 45: quorate.controller.v1.ConfigResourceDescription.type:type_name -> quorate.metadata.v1.ResourceType
-	69, // 46: quorate.controller.v1.ConfigResourceDescription.error:type_name -> quorate.controller.v1.Error
+	69, // 45: quorate.controller.v1.ConfigResourceDescription.type:type_name -> quorate.metadata.v1.ResourceType
+	70, // 46: quorate.controller.v1.ConfigResourceDescription.error:type_name -> quorate.controller.v1.Error
 	42, // 47: quorate.controller.v1.ConfigResourceDescription.configs:type_name -> quorate.controller.v1.EffectiveConfig
 	3,  // 48: quorate.controller.v1.EffectiveConfig.source:type_name -> quorate.controller.v1.ConfigSource
 	4,  // 49: quorate.controller.v1.DumpImageRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	70, // 50: quorate.controller.v1.NodeStatusResponse.active_controller:type_name -> quorate.controller.v1.ActiveController
-	49, // 51: quorate.controller.v1.NodeStatusResponse.members:type_name -> quorate.controller.v1.QuorumMember
-	71, // 52: quorate.controller.v1.NodeStatusResponse.removed:type_name -> quorate.metadata.v1.RemovedController
-	48, // 53: quorate.controller.v1.NodeStatusResponse.changes:type_name -> quorate.controller.v1.QuorumChange
-	47, // 54: quorate.controller.v1.NodeStatusResponse.listeners:type_name -> quorate.controller.v1.ListenerStatus
-	4,  // 55: quorate.controller.v1.DescribeAclsRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	72, // 56: quorate.controller.v1.DescribeAclsRequest.filter:type_name -> quorate.controller.v1.AclFilter
-	73, // 57: quorate.controller.v1.DescribeAclsResponse.acls:type_name -> quorate.metadata.v1.Acl
-	4,  // 58: quorate.controller.v1.ListUsersRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	56, // 59: quorate.controller.v1.ListUsersResponse.credentials:type_name -> quorate.controller.v1.CredentialDescription
-	74, // 60: quorate.controller.v1.CredentialDescription.mechanism:type_name -> quorate.metadata.v1.ScramMechanism
-	4,  // 61: quorate.controller.v1.CheckAccessRequest.options:type_name -> quorate.controller.v1.ReadOptions
-	75, // 62: quorate.controller.v1.CheckAccessRequest.operation:type_name -> quorate.metadata.v1.AclOperation
-	76, // 63: quorate.controller.v1.CheckAccessRequest.resource_type:type_name -> quorate.metadata.v1.AclResourceType
-	73, // 64: quorate.controller.v1.CheckAccessResponse.acl:type_name -> quorate.metadata.v1.Acl
-	5,  // 65: quorate.controller.v1.ReaderApi.DescribeTopics:input_type -> quorate.controller.v1.DescribeTopicsRequest
-	32, // 66: quorate.controller.v1.ReaderApi.ListBrokers:input_type -> quorate.controller.v1.ListBrokersRequest
-	35, // 67: quorate.controller.v1.ReaderApi.ListReassignments:input_type -> quorate.controller.v1.ListReassignmentsRequest
-	38, // 68: quorate.controller.v1.ReaderApi.DescribeConfigs:input_type -> quorate.controller.v1.DescribeConfigsRequest
-	11, // 69: quorate.controller.v1.ReaderApi.DescribeFeatures:input_type -> quorate.controller.v1.DescribeFeaturesRequest
-	15, // 70: quorate.controller.v1.ReaderApi.ListDeletions:input_type -> quorate.controller.v1.ListDeletionsRequest
-	18, // 71: quorate.controller.v1.ReaderApi.CheckStop:input_type -> quorate.controller.v1.CheckStopRequest
-	21, // 72: quorate.controller.v1.ReaderApi.ReadLog:input_type -> quorate.controller.v1.ReadLogRequest
-	24, // 73: quorate.controller.v1.ReaderApi.ReadHistory:input_type -> quorate.controller.v1.ReadHistoryRequest
-	43, // 74: quorate.controller.v1.ReaderApi.DumpImage:input_type -> quorate.controller.v1.DumpImageRequest
-	45, // 75: quorate.controller.v1.ReaderApi.NodeStatus:input_type -> quorate.controller.v1.NodeStatusRequest
-	50, // 76: quorate.controller.v1.ReaderApi.WaitMetadata:input_type -> quorate.controller.v1.WaitMetadataRequest
-	52, // 77: quorate.controller.v1.ReaderApi.DescribeAcls:input_type -> quorate.controller.v1.DescribeAclsRequest
-	54, // 78: quorate.controller.v1.ReaderApi.ListUsers:input_type -> quorate.controller.v1.ListUsersRequest
-	57, // 79: quorate.controller.v1.ReaderApi.CheckAccess:input_type -> quorate.controller.v1.CheckAccessRequest
-	6,  // 80: quorate.controller.v1.ReaderApi.DescribeTopics:output_type -> quorate.controller.v1.DescribeTopicsResponse
-	33, // 81: quorate.controller.v1.ReaderApi.ListBrokers:output_type -> quorate.controller.v1.ListBrokersResponse
-	36, // 82: quorate.controller.v1.ReaderApi.ListReassignments:output_type -> quorate.controller.v1.ListReassignmentsResponse
-	40, // 83: quorate.controller.v1.ReaderApi.DescribeConfigs:output_type -> quorate.controller.v1.DescribeConfigsResponse
-	12, // 84: quorate.controller.v1.ReaderApi.DescribeFeatures:output_type -> quorate.controller.v1.DescribeFeaturesResponse
-	16, // 85: quorate.controller.v1.ReaderApi.ListDeletions:output_type -> quorate.controller.v1.ListDeletionsResponse
-	19, // 86: quorate.controller.v1.ReaderApi.CheckStop:output_type -> quorate.controller.v1.CheckStopResponse
-	22, // 87: quorate.controller.v1.ReaderApi.ReadLog:output_type -> quorate.controller.v1.ReadLogResponse
-	25, // 88: quorate.controller.v1.ReaderApi.ReadHistory:output_type -> quorate.controller.v1.ReadHistoryResponse
-	44, // 89: quorate.controller.v1.ReaderApi.DumpImage:output_type -> quorate.controller.v1.DumpImageResponse
-	46, // 90: quorate.controller.v1.ReaderApi.NodeStatus:output_type -> quorate.controller.v1.NodeStatusResponse
-	51, // 91: quorate.controller.v1.ReaderApi.WaitMetadata:output_type -> quorate.controller.v1.WaitMetadataResponse
-	53, // 92: quorate.controller.v1.ReaderApi.DescribeAcls:output_type -> quorate.controller.v1.DescribeAclsResponse
-	55, // 93: quorate.controller.v1.ReaderApi.ListUsers:output_type -> quorate.controller.v1.ListUsersResponse
-	58, // 94: quorate.controller.v1.ReaderApi.CheckAccess:output_type -> quorate.controller.v1.CheckAccessResponse
-	80, // [80:95] is the sub-list for method output_type
-	65, // [65:80] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	71, // 50: quorate.controller.v1.NodeStatusResponse.active_controller:type_name -> quorate.controller.v1.ActiveController
+	50, // 51: quorate.controller.v1.NodeStatusResponse.members:type_name -> quorate.controller.v1.QuorumMember
+	72, // 52: quorate.controller.v1.NodeStatusResponse.removed:type_name -> quorate.metadata.v1.RemovedController
+	49, // 53: quorate.controller.v1.NodeStatusResponse.changes:type_name -> quorate.controller.v1.QuorumChange
+	48, // 54: quorate.controller.v1.NodeStatusResponse.listeners:type_name -> quorate.controller.v1.ListenerStatus
+	47, // 55: quorate.controller.v1.NodeStatusResponse.coordinator_problems:type_name -> quorate.controller.v1.CoordinatorProblem
+	4,  // 56: quorate.controller.v1.DescribeAclsRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	73, // 57: quorate.controller.v1.DescribeAclsRequest.filter:type_name -> quorate.controller.v1.AclFilter
+	74, // 58: quorate.controller.v1.DescribeAclsResponse.acls:type_name -> quorate.metadata.v1.Acl
+	4,  // 59: quorate.controller.v1.ListUsersRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	57, // 60: quorate.controller.v1.ListUsersResponse.credentials:type_name -> quorate.controller.v1.CredentialDescription
+	75, // 61: quorate.controller.v1.CredentialDescription.mechanism:type_name -> quorate.metadata.v1.ScramMechanism
+	4,  // 62: quorate.controller.v1.CheckAccessRequest.options:type_name -> quorate.controller.v1.ReadOptions
+	76, // 63: quorate.controller.v1.CheckAccessRequest.operation:type_name -> quorate.metadata.v1.AclOperation
+	77, // 64: quorate.controller.v1.CheckAccessRequest.resource_type:type_name -> quorate.metadata.v1.AclResourceType
+	74, // 65: quorate.controller.v1.CheckAccessResponse.acl:type_name -> quorate.metadata.v1.Acl
+	5,  // 66: quorate.controller.v1.ReaderApi.DescribeTopics:input_type -> quorate.controller.v1.DescribeTopicsRequest
+	32, // 67: quorate.controller.v1.ReaderApi.ListBrokers:input_type -> quorate.controller.v1.ListBrokersRequest
+	35, // 68: quorate.controller.v1.ReaderApi.ListReassignments:input_type -> quorate.controller.v1.ListReassignmentsRequest
+	38, // 69: quorate.controller.v1.ReaderApi.DescribeConfigs:input_type -> quorate.controller.v1.DescribeConfigsRequest
+	11, // 70: quorate.controller.v1.ReaderApi.DescribeFeatures:input_type -> quorate.controller.v1.DescribeFeaturesRequest
+	15, // 71: quorate.controller.v1.ReaderApi.ListDeletions:input_type -> quorate.controller.v1.ListDeletionsRequest
+	18, // 72: quorate.controller.v1.ReaderApi.CheckStop:input_type -> quorate.controller.v1.CheckStopRequest
+	21, // 73: quorate.controller.v1.ReaderApi.ReadLog:input_type -> quorate.controller.v1.ReadLogRequest
+	24, // 74: quorate.controller.v1.ReaderApi.ReadHistory:input_type -> quorate.controller.v1.ReadHistoryRequest
+	43, // 75: quorate.controller.v1.ReaderApi.DumpImage:input_type -> quorate.controller.v1.DumpImageRequest
+	45, // 76: quorate.controller.v1.ReaderApi.NodeStatus:input_type -> quorate.controller.v1.NodeStatusRequest
+	51, // 77: quorate.controller.v1.ReaderApi.WaitMetadata:input_type -> quorate.controller.v1.WaitMetadataRequest
+	53, // 78: quorate.controller.v1.ReaderApi.DescribeAcls:input_type -> quorate.controller.v1.DescribeAclsRequest
+	55, // 79: quorate.controller.v1.ReaderApi.ListUsers:input_type -> quorate.controller.v1.ListUsersRequest
+	58, // 80: quorate.controller.v1.ReaderApi.CheckAccess:input_type -> quorate.controller.v1.CheckAccessRequest
+	6,  // 81: quorate.controller.v1.ReaderApi.DescribeTopics:output_type -> quorate.controller.v1.DescribeTopicsResponse
+	33, // 82: quorate.controller.v1.ReaderApi.ListBrokers:output_type -> quorate.controller.v1.ListBrokersResponse
+	36, // 83: quorate.controller.v1.ReaderApi.ListReassignments:output_type -> quorate.controller.v1.ListReassignmentsResponse
+	40, // 84: quorate.controller.v1.ReaderApi.DescribeConfigs:output_type -> quorate.controller.v1.DescribeConfigsResponse
+	12, // 85: quorate.controller.v1.ReaderApi.DescribeFeatures:output_type -> quorate.controller.v1.DescribeFeaturesResponse
+	16, // 86: quorate.controller.v1.ReaderApi.ListDeletions:output_type -> quorate.controller.v1.ListDeletionsResponse
+	19, // 87: quorate.controller.v1.ReaderApi.CheckStop:output_type -> quorate.controller.v1.CheckStopResponse
+	22, // 88: quorate.controller.v1.ReaderApi.ReadLog:output_type -> quorate.controller.v1.ReadLogResponse
+	25, // 89: quorate.controller.v1.ReaderApi.ReadHistory:output_type -> quorate.controller.v1.ReadHistoryResponse
+	44, // 90: quorate.controller.v1.ReaderApi.DumpImage:output_type -> quorate.controller.v1.DumpImageResponse
+	46, // 91: quorate.controller.v1.ReaderApi.NodeStatus:output_type -> quorate.controller.v1.NodeStatusResponse
+	52, // 92: quorate.controller.v1.ReaderApi.WaitMetadata:output_type -> quorate.controller.v1.WaitMetadataResponse
+	54, // 93: quorate.controller.v1.ReaderApi.DescribeAcls:output_type -> quorate.controller.v1.DescribeAclsResponse
+	56, // 94: quorate.controller.v1.ReaderApi.ListUsers:output_type -> quorate.controller.v1.ListUsersResponse
+	59, // 95: quorate.controller.v1.ReaderApi.CheckAccess:output_type -> quorate.controller.v1.CheckAccessResponse
+	81, // [81:96] is the sub-list for method output_type
+	66, // [66:81] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_controller_v1_reader_proto_init() }
@@ -4467,7 +4544,7 @@ func file_controller_v1_reader_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_controller_v1_reader_proto_rawDesc), len(file_controller_v1_reader_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   55,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

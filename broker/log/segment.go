@@ -245,7 +245,7 @@ func (s *segment) full(indexBytesMax int32) bool {
 // of them has no timestamp, or if the first one is later, it returns the time since the segment was created.
 func (s *segment) age(nextTimestamp int64, now time.Time) time.Duration {
 	if s.firstTimestamp != recordbatch.NoTimestamp && nextTimestamp >= s.firstTimestamp {
-		return time.Duration(nextTimestamp-s.firstTimestamp) * time.Millisecond
+		return time.Duration(min(uint64(nextTimestamp-s.firstTimestamp), math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond
 	}
 	return now.Sub(s.created)
 }

@@ -2,6 +2,7 @@ package log
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/quorate/quorate/broker/recordbatch"
@@ -122,7 +123,7 @@ const recordErrorsMax = 100
 // checkRecords checks the offset and timestamp of each record in a batch with base offset 0. Records without a
 // timestamp are accepted. If the largest timestamp in the header is wrong, checkRecords replaces it.
 func checkRecords(b recordbatch.Batch, config *LogConfig, now time.Time) error {
-	r := recordbatch.NewReader(b)
+	r := recordbatch.NewProduceReader(b)
 	defer r.Close()
 	nowMs, newest := now.UnixMilli(), recordbatch.NoTimestamp
 	var misdated, keyless []recordbatch.RecordError
@@ -138,7 +139,7 @@ func checkRecords(b recordbatch.Batch, config *LogConfig, now time.Time) error {
 		if config.LogAppendTime || ts == recordbatch.NoTimestamp || len(misdated) == recordErrorsMax {
 			continue
 		}
-		if age := nowMs - ts; age > config.TimestampBeforeMaxMs {
+		if age := nowMs - max(ts, nowMs-math.MaxInt64); age > config.TimestampBeforeMaxMs {
 			misdated = append(misdated, recordbatch.RecordError{Index: i, Text: fmt.Sprintf("timestamp %d is %d ms before the broker's time; message.timestamp.before.max.ms is %d",
 				ts, age, config.TimestampBeforeMaxMs)})
 		} else if -age > config.TimestampAfterMaxMs {

@@ -25,14 +25,26 @@ func newDecoder(codec Codec) decoder {
 	}
 }
 
-type gzipDecoder struct{ gzip.Reader }
+type gzipDecoder struct {
+	gzip.Reader
+	first firstMember
+}
 
-func (d *gzipDecoder) open(s *source, _ []byte) (io.Reader, error) { return &d.Reader, d.Reset(&s.in) }
+func (d *gzipDecoder) open(s *source, _ []byte) (io.Reader, error) {
+	if err := d.Reset(&s.in); err != nil || !s.portable {
+		return &d.Reader, err
+	}
+	d.Multistream(false)
+	d.first = firstMember{&d.Reader, &s.in}
+	return &d.first, nil
+}
 
 // lz4IndependentBlocks is a flag in the first byte after the magic number of an LZ4 frame.
 const lz4IndependentBlocks = 0x20
 
 var lz4Magic = []byte{0x04, 0x22, 0x4d, 0x18}
+
+var errNotLZ4 = errors.New("not an LZ4 frame")
 
 type lz4Decoder struct{ *lz4.Reader }
 
@@ -40,7 +52,7 @@ type lz4Decoder struct{ *lz4.Reader }
 // read (Kafka: Lz4BlockInputStream).
 func (d lz4Decoder) open(s *source, p []byte) (io.Reader, error) {
 	if len(p) <= len(lz4Magic) || !bytes.HasPrefix(p, lz4Magic) {
-		return nil, errors.New("not an LZ4 frame")
+		return nil, errNotLZ4
 	}
 	if p[len(lz4Magic)]&lz4IndependentBlocks == 0 {
 		return nil, errors.New("the blocks of an LZ4 frame must be independent")
@@ -59,21 +71,16 @@ const (
 
 type zstdDecoder struct{ stream *zstd.Decoder }
 
-// open returns a reader of the decompressed records. If the frame has a small window, the records are decompressed
+// open returns a reader of the decompressed records. If all frames have small windows, the records are decompressed
 // while they are read. This needs memory for the whole window, even if there are few records. If the window is large,
 // open decompresses all records at once, which needs memory only for the records.
 func (d *zstdDecoder) open(s *source, p []byte) (io.Reader, error) {
-	var h zstd.Header
-	if err := h.Decode(p); err != nil {
+	window, err := largestZstdWindow(p)
+	if err != nil {
 		return nil, err
-	}
-	window := h.WindowSize
-	if h.SingleSegment {
-		window = h.FrameContentSize
 	}
 	if window <= zstdWindowBytes {
 		if d.stream == nil {
-			var err error
 			d.stream, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(zstdWindowBytes))
 			if err != nil {
 				return nil, err
@@ -82,8 +89,9 @@ func (d *zstdDecoder) open(s *source, p []byte) (io.Reader, error) {
 		return d.stream, d.stream.Reset(&s.in)
 	}
 	s.takeLarge(zstdWindowBytes)
+	// The decoder refuses a window above its limit for memory, so s.Read must check the size of the records.
 	whole, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(zstdWindowBytesMax),
-		zstd.WithDecoderMaxMemory(uint64(s.left)))
+		zstd.WithDecoderMaxMemory(max(uint64(s.left), min(window, zstdWindowBytesMax))))
 	if err != nil {
 		return nil, err
 	}
@@ -95,6 +103,33 @@ func (d *zstdDecoder) open(s *source, p []byte) (io.Reader, error) {
 	return bytes.NewReader(plain), err
 }
 
+// largestZstdWindow returns the largest window of the frames in p (RFC 8878, section 3.1).
+func largestZstdWindow(p []byte) (window uint64, err error) {
+	const repeatedByte = 1 // the type of a block that stores one byte, whatever its size is
+	for c := (cursor{p: p}); len(c.p) > 0; {
+		var h zstd.Header
+		if err := h.Decode(c.p); err != nil {
+			return 0, err
+		}
+		if window = max(window, h.WindowSize); h.SingleSegment {
+			window = max(window, h.FrameContentSize)
+		}
+		c.take(h.HeaderSize + int(h.SkippableSize))
+		for last := h.Skippable; !last && !c.short; {
+			block := c.number(3)
+			if last = block&1 != 0; block>>1&3 == repeatedByte {
+				c.take(1)
+			} else {
+				c.take(block >> 3)
+			}
+		}
+		if h.HasCheckSum {
+			c.take(4)
+		}
+	}
+	return window, nil
+}
+
 // xerialHeader is the magic number at the start of data from the library snappy-java. Two version numbers follow, and
 // then blocks, each with its length.
 var xerialHeader = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0}
@@ -104,6 +139,8 @@ const (
 	// snappyRatioMax is the largest ratio of decompressed to compressed bytes that the format allows.
 	snappyRatioMax = 64
 )
+
+func isXerial(p []byte) bool { return bytes.HasPrefix(p, xerialHeader) && len(p) >= xerialHeaderBytes }
 
 // snappyDecoder decompresses the snappy codec: a single snappy block, or several blocks in the format of the library
 // snappy-java.
@@ -117,7 +154,7 @@ type snappyDecoder struct {
 
 func (d *snappyDecoder) open(s *source, p []byte) (io.Reader, error) {
 	d.s, d.rest, d.plain = s, p, nil
-	if d.framed = bytes.HasPrefix(p, xerialHeader) && len(p) >= xerialHeaderBytes; d.framed {
+	if d.framed = isXerial(p); d.framed {
 		d.rest = p[xerialHeaderBytes:]
 	}
 	return d, nil

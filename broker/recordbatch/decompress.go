@@ -70,13 +70,20 @@ type source struct {
 	buf     []byte // holds what fill returned last
 	left    int    // decompressed bytes that the batch may still have
 	large   bool   // takes one of largeMax places
+	// portable is set if the records must be readable for clients: see checkPortable.
+	portable bool
 }
 
 // openSource starts to decompress the records in p. bytesMax limits their size after decompression. openSource waits
 // while too many other batches are being decompressed. The caller must close the source.
-func openSource(codec Codec, p []byte, bytesMax int) (*source, error) {
+func openSource(codec Codec, p []byte, bytesMax int, portable bool) (*source, error) {
 	if codec > CodecZstd {
 		return nil, errors.New("unknown codec")
+	}
+	if portable {
+		if err := checkPortable(codec, p); err != nil {
+			return nil, err
+		}
 	}
 	decompressing <- struct{}{}
 	s, _ := sources[codec].Get().(*source)
@@ -84,7 +91,7 @@ func openSource(codec Codec, p []byte, bytesMax int) (*source, error) {
 		s = &source{codec: codec, decoder: newDecoder(codec), buf: make([]byte, 0, bufferBytes)}
 	}
 	s.in.Reset(p)
-	s.left = bytesMax
+	s.left, s.portable = bytesMax, portable
 	var err error
 	if s.plain, err = s.decoder.open(s, p); err != nil {
 		s.close()

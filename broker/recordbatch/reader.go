@@ -40,11 +40,17 @@ type Reader struct {
 }
 
 // NewReader returns a reader of the records in b. The caller must close it.
-func NewReader(b Batch) Reader {
+func NewReader(b Batch) Reader { return newReader(b, false) }
+
+// NewProduceReader is like [NewReader], for a batch from a producer. It also refuses compressed records that Kafka's Java
+// client or librdkafka could not decompress.
+func NewProduceReader(b Batch) Reader { return newReader(b, true) }
+
+func newReader(b Batch, portable bool) Reader {
 	if b.Codec() == CodecNone {
 		return Reader{batch: b, plain: b[HeaderBytes:]}
 	}
-	s, err := openSource(b.Codec(), b[HeaderBytes:], plainBytesMax+len(b))
+	s, err := openSource(b.Codec(), b[HeaderBytes:], plainBytesMax+len(b), portable)
 	r := Reader{batch: b, source: s}
 	r.fail(err)
 	return r

@@ -3,10 +3,15 @@ package broker
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
+	"fmt"
 	"iter"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -51,9 +56,38 @@ func (l *groupLag) Collect(ch chan<- prometheus.Metric) {
 	all := l.lags()
 	kept := largestLags(all, lagSeriesMax)
 	for _, t := range kept {
-		ch <- prometheus.MustNewConstMetric(l.lag, prometheus.GaugeValue, float64(t.lag), t.group, t.topic)
+		ch <- prometheus.MustNewConstMetric(l.lag, prometheus.GaugeValue, float64(t.lag), labelOf(t.group), labelOf(t.topic))
 	}
 	ch <- prometheus.MustNewConstMetric(l.omitted, prometheus.GaugeValue, float64(len(all)-len(kept)))
+}
+
+// labelOf returns a name as the value of a label, which must be UTF-8. Each other byte becomes \xNN. So does a backslash
+// before an x, because two names with the same label would be an error too.
+func labelOf(name string) string {
+	if utf8.ValidString(name) && !strings.Contains(name, `\x`) {
+		return name
+	}
+	var label []byte
+	for len(name) > 0 {
+		r, n := utf8.DecodeRuneInString(name)
+		if r == utf8.RuneError && n == 1 || strings.HasPrefix(name, `\x`) {
+			label = fmt.Appendf(label, `\x%02x`, name[0])
+		} else {
+			label = append(label, name[:n]...)
+		}
+		name = name[n:]
+	}
+	return string(label)
+}
+
+var escapedByte = regexp.MustCompile(`\\x[0-9a-f]{2}`)
+
+// NameOfLabel returns the name of the group or topic that the value of a label in the broker's metrics represents.
+func NameOfLabel(label string) string {
+	return escapedByte.ReplaceAllStringFunc(label, func(escaped string) string {
+		b, _ := hex.DecodeString(escaped[2:])
+		return string(b)
+	})
 }
 
 // topicLag is the lag of a group in one topic.

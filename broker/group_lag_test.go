@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"maps"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -39,6 +40,18 @@ func TestGroupLag(t *testing.T) {
 		}
 		if got := gauges(t, coordinator.Broker, "quorate_broker_group_lag"); len(got) != 1 || got["billing orders"] != 6 {
 			t.Errorf("lag at the coordinator: %v, want 6 for billing orders", got)
+		}
+		for _, group := range []string{"caf\xe9", "caf\xe8", `caf\xe9`, "café"} {
+			if err := kadm.NewClient(client).CommitAllOffsets(t.Context(), group, offsets); err != nil {
+				t.Error(err)
+			}
+			if name := NameOfLabel(labelOf(group)); name != group {
+				t.Errorf("the label of %q is read as %q", group, name)
+			}
+		}
+		want := map[string]float64{"billing orders": 6, `caf\xe9 orders`: 6, `caf\xe8 orders`: 6, `caf\x5cxe9 orders`: 6, "café orders": 6}
+		if got := gauges(t, coordinator.Broker, "quorate_broker_group_lag"); !maps.Equal(got, want) {
+			t.Errorf("lag with names that are not UTF-8: %v, want %v", got, want)
 		}
 		if got := gauges(t, leader.Broker, "quorate_broker_group_lag"); len(got) != 0 {
 			t.Errorf("lag at the other broker: %v, want none", got)

@@ -15,6 +15,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/quorate/quorate/broker"
 	"github.com/quorate/quorate/cmd/quorate/console"
 	"github.com/quorate/quorate/internal/security/acl"
 )
@@ -84,7 +85,7 @@ func metricsHandler(registry *prometheus.Registry) http.HandlerFunc {
 		defer requests.Release(1)
 		hidden := func(l *dto.LabelPair) bool {
 			t, ok := resourceLabels[l.GetName()]
-			return ok && !console.ViewerOf(r.Context()).MayDescribe(t, l.GetValue())
+			return ok && !console.ViewerOf(r.Context()).MayDescribe(t, broker.NameOfLabel(l.GetValue()))
 		}
 		visible := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 			families, err := registry.Gather()
@@ -93,7 +94,8 @@ func metricsHandler(registry *prometheus.Registry) http.HandlerFunc {
 			}
 			return slices.DeleteFunc(families, func(f *dto.MetricFamily) bool { return len(f.Metric) == 0 }), err
 		})
-		promhttp.HandlerFor(visible, promhttp.HandlerOpts{}).ServeHTTP(w, r)
+		// An invalid sample must not hide all others.
+		promhttp.HandlerFor(visible, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}).ServeHTTP(w, r)
 	}
 }
 

@@ -40,7 +40,7 @@ type FS interface {
 	// bytes.
 	Space(name string) (size, free int64, err error)
 	// Lock locks a file exclusively, and creates it if necessary. The lock ends when the returned value is closed or
-	// the process ends. If another process holds the lock, the error is ErrLocked.
+	// the process ends. If another process holds the lock, with flock or fcntl, the error is ErrLocked.
 	Lock(name string) (io.Closer, error)
 }
 
@@ -149,7 +149,10 @@ func (osFS) Lock(name string) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+		err = lockRecords(f)
+	}
+	if err != nil {
 		f.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
 			return nil, fmt.Errorf("%w: %s", ErrLocked, name)

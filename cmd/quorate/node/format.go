@@ -223,6 +223,9 @@ func (o FormatOptions) fill(e *env.Env, dir string, id Identity) (err error) {
 
 // checkUnformatted returns an error if the directory is formatted or not empty.
 func checkUnformatted(files env.FS, dir string) error {
+	if err := checkNotKafka(files, dir); err != nil {
+		return err
+	}
 	id, err := ReadIdentity(files, dir)
 	if err == nil {
 		return fmt.Errorf("%s is already formatted for node %d of cluster %s; to format it again, remove the directory first", dir, id.NodeID, id.ClusterID)

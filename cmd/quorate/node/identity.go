@@ -99,6 +99,9 @@ func parseIdentity(p *properties.Properties) (Identity, error) {
 // CheckIdentity reads the identity of the configured data directory. It returns an error if the node id differs from
 // the configuration, or if the cluster id differs from clusterID. An empty clusterID matches every cluster.
 func CheckIdentity(files env.FS, c *Config, clusterID string) (Identity, error) {
+	if err := checkNotKafka(files, c.DataDir); err != nil {
+		return Identity{}, err
+	}
 	id, err := ReadIdentity(files, c.DataDir)
 	switch {
 	case errors.Is(err, ErrNotFormatted):

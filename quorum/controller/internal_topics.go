@@ -104,7 +104,8 @@ func isFixedConfig(r *controllerpb.AlterableResource, key string) bool {
 // ExtendInternalTopics adds replicas to internal topics that were created when the cluster had fewer brokers. It starts
 // reassignments of at most 10 partitions at the same time, and the caller must call it again until all are complete.
 // New replicas are placed on active brokers with few replicas of the topic, in other racks if possible. Some of them
-// become preferred leaders, so that all brokers coordinate groups.
+// become preferred leaders, so that all brokers coordinate groups. If the replicas of a partition share a rack although an
+// active broker in another rack could take one, that replica is moved.
 //
 // When all partitions have at least 3 replicas, and at least 2 of them in sync, min.insync.replicas is raised to 2. If
 // an operator has reduced it because too few brokers are running, it is raised again when enough replicas are in sync.
@@ -185,8 +186,11 @@ func newExtension(e *elector, t image.Topic, factor int) *extension {
 
 // target returns the new replicas of a partition, or nil if it gets none now.
 func (x *extension) target(p image.Partition) []image.BrokerID {
-	if p.IsReassigning() || p.Leader == image.NoBroker || len(p.Replicas) >= x.factor {
+	if p.IsReassigning() || p.Leader == image.NoBroker {
 		return nil
+	}
+	if len(p.Replicas) >= x.factor {
+		return x.spread(p)
 	}
 	target := slices.Clone(p.Replicas)
 	for len(target) < x.factor {
@@ -214,24 +218,47 @@ func (x *extension) target(p image.Partition) []image.BrokerID {
 	return target
 }
 
+// spread returns the replicas of a partition with one of them in another rack, or nil if this would not make the racks
+// more even. It moves nothing while a replica is out of sync, or while brokers without a rack are involved.
+func (x *extension) spread(p image.Partition) []image.BrokerID {
+	to := x.next(p.Replicas)
+	noRack := func(id image.BrokerID) bool { return x.racks[id] == "" }
+	if noRack(to) || len(p.ISR) < len(p.Replicas) || slices.ContainsFunc(p.Replicas, noRack) {
+		return nil
+	}
+	from := slices.MaxFunc(p.Replicas, func(a, b image.BrokerID) int {
+		return cmp.Or(cmp.Compare(x.inRack(p.Replicas, a), x.inRack(p.Replicas, b)), cmp.Compare(x.replicas[a], x.replicas[b]))
+	})
+	if x.inRack(p.Replicas, from) < x.inRack(p.Replicas, to)+2 {
+		return nil
+	}
+	if _, active := x.replicas[from]; active {
+		x.replicas[from]--
+	}
+	x.replicas[to]++
+	target := slices.Clone(p.Replicas)
+	target[slices.Index(target, from)] = to
+	return target
+}
+
+// inRack returns how many of the replicas are in the rack of a broker.
+func (x *extension) inRack(replicas []image.BrokerID, broker image.BrokerID) (n int) {
+	for _, id := range replicas {
+		if x.racks[id] == x.racks[broker] {
+			n++
+		}
+	}
+	return n
+}
+
 // next returns the best active broker for another replica of a partition, or [image.NoBroker] if there is none.
 func (x *extension) next(target []image.BrokerID) image.BrokerID {
-	used := map[string]bool{}
-	for _, id := range target {
-		used[x.racks[id]] = true
-	}
-	sharesRack := func(id image.BrokerID) int {
-		if used[x.racks[id]] {
-			return 1
-		}
-		return 0
-	}
 	best := image.NoBroker
 	for _, id := range slices.Sorted(maps.Keys(x.replicas)) {
 		if image.Contains(target, id) {
 			continue
 		}
-		if best == image.NoBroker || cmp.Or(cmp.Compare(sharesRack(id), sharesRack(best)), cmp.Compare(x.replicas[id], x.replicas[best])) < 0 {
+		if best == image.NoBroker || cmp.Or(cmp.Compare(x.inRack(target, id), x.inRack(target, best)), cmp.Compare(x.replicas[id], x.replicas[best])) < 0 {
 			best = id
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorate/quorate/broker/metadata/metadatatest"
 	"github.com/quorate/quorate/fsm/image"
+	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
 // largeGroup is the group billing, whose members subscribe to 500 topics with names of 42 characters.
@@ -30,9 +31,10 @@ func withLargeGroup(t *testing.T, f func(*testing.T, *largeGroup)) {
 	synctest.Test(t, func(t *testing.T) {
 		network, q, b := startCluster(t, dir)
 		defer b.end(t)
-		q.put(metadatatest.TopicRecord(image.ConsumerOffsetsTopic, 2), metadatatest.PartitionRecord(2, 0, 1, 1))
+		q.put(&metadatapb.Record{Kind: &metadatapb.Record_FeatureLevel{FeatureLevel: &metadatapb.FeatureLevel{Name: image.FeatureGroupVersion, Level: 1}}},
+			metadatatest.TopicRecord(image.ConsumerOffsetsTopic, 2), metadatatest.PartitionRecord(2, 0, 1, 1))
 		b.awaitLeads(t, image.PartitionID{Topic: metadatatest.TopicID(2)})
-		g := &largeGroup{t: t, b: b.Broker, dial: func() *kgo.Client { return newClient(t, network) }}
+		g := &largeGroup{t: t, b: b.Broker, dial: func() *kgo.Client { return newClient(t, network, kgo.SeedBrokers("b1:9092")) }}
 		g.reload = func() { q.put(metadatatest.LeaderRecord(2, 0, 1, 1)); time.Sleep(time.Second) }
 		g.cl = g.dial()
 		defer g.cl.Close()

@@ -16,6 +16,10 @@ import (
 // THROTTLING_QUOTA_EXCEEDED (KIP-599). Requests of older versions are executed, and delay the next request.
 var mutationErrorMin = map[kmsg.Key]int16{kmsg.CreateTopics: 6, kmsg.DeleteTopics: 5, kmsg.CreatePartitions: 3}
 
+// throttleStep is the time after which a throttled connection checks whether the operator has changed its quota. Only the
+// delays of Produce requests can be longer.
+const throttleStep = 11 * time.Second
+
 // findQuotas returns the quotas for a request, or nil. The requests of a login have none.
 func (c *conn) findQuotas(h header) *quota.Client {
 	if c.login.state != loggedIn {
@@ -118,10 +122,17 @@ func (c *conn) awaitThrottle() bool {
 	if until == 0 {
 		return true
 	}
-	select {
-	case <-time.After(time.Duration(until - c.s.ticks.now())):
-	case <-c.s.draining:
-	case <-c.ctx.Done():
+	for {
+		left := time.Duration(until - c.s.ticks.now())
+		select {
+		case <-time.After(min(left, throttleStep)):
+		case <-c.s.draining:
+			return c.ctx.Err() == nil
+		case <-c.ctx.Done():
+			return false
+		}
+		if left <= throttleStep || c.quotas.In(c.s.backend.Metadata.Image()).Use(quota.Produce, 0) == 0 {
+			return true
+		}
 	}
-	return c.ctx.Err() == nil
 }

@@ -164,3 +164,25 @@ func TestConnectionRateQuota(t *testing.T) {
 		}
 	}, func(s *loginSetup) { s.sasl = nil })
 }
+
+// Many connections of one client do not raise its rate. A change of the quota ends their delays.
+func TestProduceQuotaKeepsItsDebt(t *testing.T) {
+	withLogins(t, func(t *testing.T, r *loginRig) {
+		r.limitEve(image.QuotaProducerByteRate, new(20_000.0))
+		requests := slices.Repeat(frame(produce100kB(0), 0), 6)
+		for range 20 {
+			eve := r.dial().logIn(scramEve)
+			eve.nc.SetWriteDeadline(time.Time{})
+			go eve.nc.Write(requests)
+		}
+		time.Sleep(199 * time.Second)
+		if n := r.endOffset(); n != 2+20+39 {
+			t.Errorf("%d requests, want 2 for the burst, one for each connection, and one in every 5 s", n)
+		}
+		r.limitEve(image.QuotaProducerByteRate, nil)
+		time.Sleep(12 * time.Second)
+		if n := r.endOffset(); n != 120 {
+			t.Errorf("%d of 120 requests after the quota was removed", n)
+		}
+	})
+}

@@ -26,12 +26,13 @@ var kinds = [...]struct {
 	unit float64
 	// burst is the capacity of the bucket, as the time that the quota needs to fill it.
 	burst time.Duration
-	// delayMax limits one delay, so that requests of clients do not time out.
+	// delayMax limits one delay, so that requests of clients do not time out. A Produce request is never refused, so
+	// its delay must cover the whole debt. Otherwise each further connection would raise the rate.
 	delayMax time.Duration
 	// debtMax limits the excess that is remembered. It is large if requests are refused until the excess is paid for.
 	debtMax time.Duration
 }{
-	Produce:     {image.QuotaProducerByteRate, 1, 10 * time.Second, 11 * time.Second, 11 * time.Second},
+	Produce:     {image.QuotaProducerByteRate, 1, 10 * time.Second, time.Hour, time.Hour},
 	Fetch:       {image.QuotaConsumerByteRate, 1, 10 * time.Second, 11 * time.Second, time.Hour},
 	RequestTime: {image.QuotaRequestPercentage, float64(time.Second / 100), 10 * time.Second, time.Second, 11 * time.Second},
 	Mutations:   {image.QuotaMutationRate, 1, 10 * time.Second, 11 * time.Second, time.Hour},

@@ -73,6 +73,14 @@ func (m *Manager) Client(im *image.Image, user, clientID string, previous *Clien
 	return c
 }
 
+// In returns the buckets of the same user and client id in another image.
+func (c *Client) In(im *image.Image) *Client {
+	if c == nil {
+		return nil
+	}
+	return c.m.Client(im, c.user, c.clientID, c)
+}
+
 // choices returns the parts of an entity that match a name, in order of precedence. quota is the part in the entity of
 // the quota, and owner is the part in the key of the bucket. So a default quota gives each name a bucket of its own.
 func choices(name string) [3]struct{ quota, owner image.QuotaName } {

@@ -105,7 +105,7 @@ type Partition interface {
 	Read(r ReadRequest) (ReadResult, error)
 	// Readable returns how many bytes Read would return, at most r.BytesMax, without reading them. It does the same
 	// checks as Read. The result may be an estimate. It is 0 only if Read would return neither records nor a
-	// divergence.
+	// divergence. If further records cannot make the result of Read larger, it is r.BytesMax, and at least 1.
 	Readable(r ReadRequest) (int, error)
 	// ListOffset returns the offset for a timestamp in milliseconds, or for one of the special timestamps.
 	ListOffset(r ListOffsetRequest) (TimestampedOffset, error)

@@ -213,23 +213,3 @@ func (b *byteBudget) evict() {
 		in.closeConn()
 	}
 }
-
-// fetchBudget limits the memory for records in Fetch responses that are being sent. It never blocks.
-type fetchBudget struct {
-	left atomic.Int64
-}
-
-// take reserves n bytes and reports whether it succeeded. It fails if fewer bytes are left, unless always is true.
-func (b *fetchBudget) take(n int, always bool) bool {
-	for {
-		left := b.left.Load()
-		if left < int64(n) && !always {
-			return false
-		}
-		if b.left.CompareAndSwap(left, left-int64(n)) {
-			return true
-		}
-	}
-}
-
-func (b *fetchBudget) give(n int) { b.left.Add(int64(n)) }

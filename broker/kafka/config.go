@@ -69,9 +69,8 @@ type Config struct {
 	// FetchBytesMax limits the size of the records in one Fetch response (fetch.max.bytes). Default 55 MiB.
 	FetchBytesMax int
 	// FetchingBytesMax limits the memory for records in Fetch responses that are being sent, for all connections
-	// together. The records of one partition count as at most 64 KiB, because larger amounts are sent directly from
-	// their file. When the limit is reached, each response contains the records of only one partition. Default 256 MiB,
-	// at least FetchBytesMax.
+	// together (fetch.memory.max.bytes). When the limit is reached, all records are sent directly from their files, for
+	// at most 1024 partitions in a response. Default 256 MiB, at least FetchBytesMax.
 	FetchingBytesMax int64
 	// WaitMax limits how long a Produce or Fetch request may wait, whatever timeout the client requests. Default 5 min.
 	WaitMax time.Duration

@@ -65,3 +65,27 @@ func TestBufferPoolClasses(t *testing.T) {
 		p.put(b)
 	}
 }
+
+// A response keeps a limited number of files open. Further records are copied while the budget lasts.
+func TestFetchMemory(t *testing.T) {
+	for budget, want := range map[int64][3]int{0: {0, 1024, 976}, 1 << 20: {262, 1024, 714}, 256 << 20: {976, 1024, 0}} {
+		var b fetchBudget
+		b.left.Store(budget)
+		m, got := fetchMemory{budget: &b}, [3]int{} // copied, sent from files, left out
+		for range 2000 {
+			records := &fakeRecords{b: make([]byte, 1000)}
+			p := fetchedPartition{ReadResult: ReadResult{Records: records}}
+			switch m.place(&p); {
+			case p.Records == nil:
+				got[2] += records.released
+			case p.fromFile:
+				got[1]++
+			default:
+				got[0]++
+			}
+		}
+		if b.give(m.held); got != want || b.left.Load() != budget {
+			t.Errorf("budget %d: %v, want %v; %d bytes are left afterwards", budget, got, want, b.left.Load())
+		}
+	}
+}

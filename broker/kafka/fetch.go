@@ -32,9 +32,9 @@ const (
 //   - KAFKA_STORAGE_ERROR: the log of the partition is offline.
 //   - Errors of the leader epoch, the leadership and the offset: see [Partition].Read.
 //
-// The response is sent when the minimum number of bytes is available, a partition has an error or has diverged, or the
-// maximum wait is over. If any partition has records, the response contains at least one batch, even if the batch
-// exceeds the limits on bytes.
+// The response is sent when the minimum number of bytes is available, a partition has more records than the response can
+// contain, a partition has an error or has diverged, or the maximum wait is over. If any partition has records, the
+// response contains at least one batch, even if the batch exceeds the limits on bytes.
 func (s *Server) fetch(r *request) {
 	req := r.body.(*kmsg.FetchRequest)
 	if req.SessionID != 0 || req.SessionEpoch > 0 {
@@ -165,12 +165,18 @@ func (f *fetchCall) bytesMax() int {
 	return min(max(int(f.req.MaxBytes), 0), f.s.cfg.FetchBytesMax, f.r.quotas.Burst(quota.Fetch))
 }
 
+// bytesMin returns the number of bytes for which the request waits. It is not more than a response can contain.
+func (f *fetchCall) bytesMin() int { return min(max(int(f.req.MinBytes), 0), max(f.bytesMax(), 1)) }
+
+// isFull reports whether a read of got bytes cannot become larger. The consumer is then behind, and must not wait.
+func (item *fetchItem) isFull(got int) bool { return got > 0 && got >= item.read.BytesMax }
+
 // isReady reports whether the response can be sent now.
 func (f *fetchCall) isReady() bool {
-	want := max(int(f.req.MinBytes), 0)
+	want := f.bytesMin()
 	for i := range f.items {
 		got, err := f.readable(&f.items[i])
-		if want -= got; err != nil || want <= 0 {
+		if want -= got; err != nil || want <= 0 || f.items[i].isFull(got) {
 			return true
 		}
 	}
@@ -208,7 +214,7 @@ func (f *fetchCall) isReadyAfter(id image.PartitionID) bool {
 			continue
 		}
 		got, err := f.readable(&f.items[i])
-		if err != nil || got >= int(f.req.MinBytes) {
+		if err != nil || got >= f.bytesMin() {
 			return true
 		}
 		if got > 0 {
@@ -234,16 +240,14 @@ func (f *fetchCall) append(out *output) (held int) {
 	f.checkAgain(h.im)
 	resp := &fetchResponse{out: out, version: f.r.version, throttleMillis: f.r.throttleMillis}
 	resp.begin(f.r.correlationID, len(f.req.Topics))
-	left, item := f.bytesMax(), 0
+	left, item, memory := f.bytesMax(), 0, fetchMemory{budget: &f.s.fetching}
 	for i := range f.req.Topics {
 		topic := &f.req.Topics[i]
 		resp.beginTopic(topic)
 		for range topic.Partitions {
-			p := f.read(&f.items[item], left, held == 0, h)
-			if p.Records != nil {
-				n := p.Records.Len()
-				left -= n
-				held += recordsCost(n)
+			p := f.read(&f.items[item], left, memory.held == 0, h)
+			if memory.place(&p); p.Records != nil {
+				left -= p.Records.Len()
 			}
 			resp.appendPartition(&p)
 			item++
@@ -256,15 +260,11 @@ func (f *fetchCall) append(out *output) (held int) {
 	}
 	resp.end(brokers)
 	f.r.quotas.Use(quota.Fetch, int64(resp.length())) // an excess delays the next Fetch request
-	return held
+	return memory.held
 }
 
-// recordsCost returns how much of the fetch budget n bytes of records use. More than copiedRecordsMax bytes are not
-// copied into memory, so they count as copiedRecordsMax.
-func recordsCost(n int) int { return min(n, copiedRecordsMax) }
-
-// read reads the records of one partition. It returns at most left bytes, and no records if the fetch budget is used
-// up. If first is true, it returns at least one batch in any case.
+// read reads the records of one partition. It returns at most left bytes. If first is true, it returns at least one batch
+// in any case.
 func (f *fetchCall) read(item *fetchItem, left int, first bool, h *hints) fetchedPartition {
 	out := fetchedPartition{partition: item.partition, isolation: item.read.Isolation}
 	res, err := f.readPartition(item, left, first)
@@ -276,10 +276,6 @@ func (f *fetchCall) read(item *fetchItem, left int, first bool, h *hints) fetche
 			}
 		}
 		return out
-	}
-	if res.Records != nil && !f.s.fetching.take(recordsCost(res.Records.Len()), first) {
-		res.Records.Release()
-		res.Records, res.Aborted = nil, nil
 	}
 	out.ReadResult = res
 	return out

@@ -6,10 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// copiedRecordsMax is the largest size of records that are copied into the response. Larger records of a partition are
-// sent directly from their file. They need no memory, but the file must stay open until they are sent.
-const copiedRecordsMax = 64 << 10
-
 // fetchResponse encodes a Fetch response directly into the output, one partition after the other. Large records are
 // sent from their files and are not copied into memory. [kmsg.FetchResponse.AppendTo] encodes the same bytes, but needs
 // all records in memory.
@@ -30,6 +26,8 @@ type fetchedPartition struct {
 	isolation Isolation
 	// leader is the current leader, if another broker leads the partition.
 	leader *hint
+	// fromFile is set if even few records must not be copied into memory.
+	fromFile bool
 }
 
 // fail replaces the result by an error code.
@@ -95,7 +93,7 @@ func (f *fetchResponse) appendPartition(p *fetchedPartition) {
 		f.out.buf = kbin.AppendInt32(f.out.buf, int32(n))
 	}
 	switch {
-	case n > copiedRecordsMax:
+	case n > copiedRecordsMax || p.fromFile:
 		f.out.insert(p.Records)
 		f.records += n
 	case n > 0:

@@ -3,6 +3,7 @@ package kafka
 import (
 	"net"
 	"slices"
+	"sync"
 )
 
 // output contains the responses that a connection sends next. A part of them is in memory, and large records are sent
@@ -49,22 +50,76 @@ func (o *output) reset() {
 // send writes the output to a connection in steps of at most writeStepBytes. It calls next before each step, so that
 // next can set a write deadline.
 func (o *output) send(c net.Conn, next func()) error {
-	at := 0
+	if len(o.inserts) == 0 {
+		return sendBytes(c, o.buf, next)
+	}
+	buf := gatherBuffers.Get().(*[gatherBytes]byte)
+	defer gatherBuffers.Put(buf)
+	g, at := gatherer{c: c, next: next, buf: buf[:0]}, 0
 	for _, in := range o.inserts {
-		if err := sendBytes(c, o.buf[at:in.position], next); err != nil {
+		if err := g.add(o.buf[at:in.position]); err != nil {
+			return err
+		}
+		if err := g.addRecords(in.records); err != nil {
 			return err
 		}
 		at = in.position
-		for sent := 0; sent < in.records.Len(); {
-			next()
-			n, err := in.records.SendTo(c, sent, writeStepBytes)
-			if err != nil {
-				return err
-			}
-			sent += n
-		}
 	}
-	return sendBytes(c, o.buf[at:], next)
+	if err := g.add(o.buf[at:]); err != nil {
+		return err
+	}
+	return g.flush()
+}
+
+// gatherBytes is the size of the buffer of a gatherer.
+const gatherBytes = 64 << 10
+
+var gatherBuffers = sync.Pool{New: func() any { return new([gatherBytes]byte) }}
+
+// gatherer collects small pieces of an output, so that a response with many partitions needs few writes.
+type gatherer struct {
+	c    net.Conn
+	next func()
+	buf  []byte
+}
+
+// reserve writes the collected bytes unless n more can be added. fits is false if n bytes must be sent by themselves.
+func (g *gatherer) reserve(n int) (fits bool, err error) {
+	if fits = n <= gatherBytes/2; !fits || len(g.buf)+n > gatherBytes {
+		err = g.flush()
+	}
+	return fits, err
+}
+
+func (g *gatherer) flush() error {
+	p := g.buf
+	g.buf = g.buf[:0]
+	return sendBytes(g.c, p, g.next)
+}
+
+func (g *gatherer) add(p []byte) error {
+	switch fits, err := g.reserve(len(p)); {
+	case err != nil:
+		return err
+	case !fits:
+		return sendBytes(g.c, p, g.next)
+	}
+	g.buf = append(g.buf, p...)
+	return nil
+}
+
+func (g *gatherer) addRecords(r Records) error {
+	fits, err := g.reserve(r.Len())
+	if end := len(g.buf); fits && err == nil {
+		g.buf = g.buf[:end+r.Len()]
+		_, err = r.ReadAt(g.buf[end:], 0)
+		return err
+	}
+	for sent, n := 0, 0; sent < r.Len() && err == nil; sent += n {
+		g.next()
+		n, err = r.SendTo(g.c, sent, writeStepBytes)
+	}
+	return err
 }
 
 func sendBytes(c net.Conn, p []byte, next func()) error {

@@ -10,15 +10,16 @@ import (
 )
 
 // Readable estimates how many bytes [Replica.Read] would return. It assumes that all records have the same size. The
-// result is 0 only if there are no records to return.
+// result is 0 only if there are no records to return. If waiting cannot add records, the result is q.BytesMax.
 func (r *Replica) Readable(q kafka.ReadRequest) (int, error) {
 	v, err := r.checkRead(q.CurrentLeaderEpoch, q.LeaderOnly)
 	if err != nil {
 		return 0, err
 	}
+	full := max(q.BytesMax, 1)
 	switch judged, _ := partition.JudgePosition(r.partitionLog, q.LastFetchedEpoch, q.Offset, v.Start); judged {
 	case partition.Diverging:
-		return 1, nil
+		return full, nil
 	case partition.OutOfRange:
 		return 0, kerr.OffsetOutOfRange
 	}
@@ -31,8 +32,8 @@ func (r *Replica) Readable(q kafka.ReadRequest) (int, error) {
 		return 0, nil
 	}
 	perRecord := max(r.partitionLog.Size()/max(v.End-v.Start, 1), 1)
-	if records > int64(q.BytesMax)/perRecord {
-		return q.BytesMax, nil
+	if records > int64(q.BytesMax)/perRecord || r.partitionLog.IsInOlderSegment(q.Offset, bound) {
+		return full, nil
 	}
 	return int(records * perRecord), nil
 }

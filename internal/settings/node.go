@@ -167,6 +167,8 @@ var Node = inScope(File, []Setting{
 		Doc: "Number of logs that are loaded or closed at the same time."},
 	{Name: "socket.request.max.bytes", Type: Int, Unit: "bytes", Min: 1024, Default: "104857600",
 		Doc: "Size of the largest request that a broker accepts from a client."},
+	{Name: "fetch.memory.max.bytes", Type: Long, Unit: "bytes", Min: 1 << 20, Max: 1 << 40, Default: "268435456",
+		Doc: "Memory for the records of all Fetch responses that are being sent. Beyond it, records are sent directly from their files. It also limits the size of one response."},
 	{Name: "connections.max.idle.ms", Type: Long, Unit: "ms", Min: 1, Default: "600000",
 		Doc: "Time after which an idle client connection is closed."},
 	{Name: "max.connections", Type: Int, Min: 1, Default: "2147483647",

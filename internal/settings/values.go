@@ -63,12 +63,14 @@ func (v *Values) Float(name string) float64 {
 	return f
 }
 
-// Duration returns the value of a setting whose unit is ms or s. If the value does not fit into a time.Duration, it
-// returns the longest duration.
+// Duration returns the value of a setting whose unit is ms or s, or whose name ends with .minutes. If the value does not
+// fit into a time.Duration, it returns the longest duration.
 func (v *Values) Duration(name string) time.Duration {
 	unit := time.Millisecond
 	if byName[name].Unit == "s" {
 		unit = time.Second
+	} else if strings.HasSuffix(name, ".minutes") {
+		unit = time.Minute
 	}
 	return time.Duration(min(v.Int(name), math.MaxInt64/int64(unit))) * unit
 }

@@ -297,7 +297,11 @@ func (p *Partition) Read(r kafka.ReadRequest) (kafka.ReadResult, error) {
 		if fits := len(found)+len(b) <= r.BytesMax; !fits && (len(found) > 0 || !r.OneBatch) {
 			break
 		}
-		found = append(found, b...)
+		if found == nil {
+			found = b[:len(b):len(b)] // like a log, a read of one batch copies nothing
+		} else {
+			found = append(found, b...)
+		}
 	}
 	if len(found) > 0 {
 		res.Records = &records{bytes: found, damaged: p.damaged}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"os"
 	"strings"
 	"time"
@@ -245,7 +246,7 @@ func (o RunOptions) stopMax(ctx context.Context) time.Duration {
 	if context.Cause(ctx) == errSupervisorGone {
 		return orphanStopMax
 	}
-	return o.Config.Values().Duration("controlled.shutdown.max.wait.ms") + stopSlack
+	return min(o.Config.Values().Duration("controlled.shutdown.max.wait.ms"), math.MaxInt64-stopSlack) + stopSlack
 }
 
 // readiness combines the readiness of all roles: the node is ready if every role is ready.

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/quorate/quorate/broker"
 	"github.com/quorate/quorate/broker/coordinator/group"
@@ -151,6 +150,10 @@ func (c *Config) broker(id Identity, directory image.UUID) broker.Config {
 	cfg.Logs.CleanerInterval, cfg.Logs.CleanerKeyBytesMax = v.Duration("log.cleaner.backoff.ms"), v.Int("log.cleaner.dedupe.buffer.size")
 	cfg.Logs.CleanerBytesPerSecondMax = v.Float("log.cleaner.io.max.bytes.per.second")
 	cfg.Kafka.RequestBytesMax = int(v.Int("socket.request.max.bytes"))
+	cfg.Kafka.ControlBytesMax = min(cfg.Kafka.ControlBytesMax, cfg.Kafka.RequestBytesMax)
+	cfg.Kafka.LargeBufferedBytesMax = max(cfg.Kafka.LargeBufferedBytesMax, int64(cfg.Kafka.RequestBytesMax))
+	cfg.Kafka.FetchingBytesMax = v.Int("fetch.memory.max.bytes")
+	cfg.Kafka.FetchBytesMax = int(min(int64(cfg.Kafka.FetchBytesMax), cfg.Kafka.FetchingBytesMax))
 	cfg.Kafka.Listeners = c.AdvertisedListeners
 	cfg.Kafka.IdleMax = v.Duration("connections.max.idle.ms")
 	cfg.OffsetsCommitTimeout = v.Duration("offsets.commit.timeout.ms")
@@ -161,7 +164,7 @@ func (c *Config) broker(id Identity, directory image.UUID) broker.Config {
 		InitialRebalanceDelay: v.Duration("group.initial.rebalance.delay.ms"), MaxSize: int(v.Int("group.max.size")),
 		ConsumerSessionTimeout: v.Duration("consumer.session.timeout.ms"), ConsumerHeartbeatInterval: v.Duration("consumer.heartbeat.interval.ms"),
 		OffsetMetadataMax: int(v.Int("offset.metadata.max.bytes")),
-		OffsetsRetention:  time.Duration(v.Int("offsets.retention.minutes")) * time.Minute, OffsetsRetentionCheckInterval: v.Duration("offsets.retention.check.interval.ms"),
+		OffsetsRetention:  v.Duration("offsets.retention.minutes"), OffsetsRetentionCheckInterval: v.Duration("offsets.retention.check.interval.ms"),
 	}
 	if cfg.Groups.InitialRebalanceDelay == 0 {
 		cfg.Groups.InitialRebalanceDelay = -1 // 0 means the default

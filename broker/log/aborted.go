@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -69,10 +70,7 @@ func (s *segment) addAborted(h *handles, e abortedEntry) error {
 		return err
 	}
 	defer h.release(&s.aborted.file)
-	p := make([]byte, 2, abortedBytes)
-	for _, v := range [...]int64{e.ProducerID, e.FirstOffset, e.lastOffset, e.stable} {
-		p = binary.BigEndian.AppendUint64(p, uint64(v))
-	}
+	p := marshalAborted([]abortedEntry{e})
 	entries := s.abortedEntries()
 	if _, err := file.WriteAt(p, int64(len(entries))*abortedBytes); err != nil {
 		return storage("write", s.aborted.file.path(), err)
@@ -80,6 +78,35 @@ func (s *segment) addAborted(h *handles, e abortedEntry) error {
 	s.setAborted(append(entries, e))
 	return nil
 }
+
+func marshalAborted(entries []abortedEntry) []byte {
+	p := make([]byte, 0, len(entries)*abortedBytes)
+	for _, e := range entries {
+		p = append(p, 0, 0)
+		for _, v := range [...]int64{e.ProducerID, e.FirstOffset, e.lastOffset, e.stable} {
+			p = binary.BigEndian.AppendUint64(p, uint64(v))
+		}
+	}
+	return p
+}
+
+// rewriteAborted replaces all entries of the segment, in memory and on disk.
+func (s *segment) rewriteAborted(h *handles, entries []abortedEntry) error {
+	s.setAborted(entries)
+	h.drop(&s.aborted.file)
+	path := s.aborted.file.path()
+	if _, there, err := fileSize(h.fs, path); err != nil || !there && len(entries) == 0 {
+		return err
+	}
+	return storage("write", path, env.WriteFileAtomic(h.fs, path, marshalAborted(entries), 0o600))
+}
+
+// abortedWithin returns a copy of the entries whose markers are in a span.
+func abortedWithin(entries []abortedEntry, span Span) []abortedEntry {
+	return slices.DeleteFunc(slices.Clone(entries), func(e abortedEntry) bool { return e.lastOffset < span.Start || e.lastOffset >= span.End })
+}
+
+func compareMarkers(a, b abortedEntry) int { return cmp.Compare(a.lastOffset, b.lastOffset) }
 
 // truncateAborted removes the transactions whose marker is at or above an offset.
 func (s *segment) truncateAborted(h *handles, offset int64) error {
@@ -153,5 +180,8 @@ func (l *Log) abortedInSlice(list []*segment, from, upperBound, position int64) 
 		end = min(end, b.BaseOffset()) // of the first batch that is not returned
 		return false, nil
 	})
+	if errors.Is(err, ErrCorruptBatch) {
+		err = nil // the list may be longer than necessary; the next read finds the damage
+	}
 	return slices.DeleteFunc(found, func(a AbortedTransaction) bool { return a.FirstOffset >= end }), err
 }

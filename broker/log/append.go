@@ -129,15 +129,12 @@ func (l *Log) track(b recordbatch.Batch, s *segment, index bool, nowMs int64) er
 	}
 	l.offsets.Lock()
 	l.offsets.unstable.note(t)
-	stable := t.last + 1
-	if open := l.offsets.unstable.open; len(open) > 0 {
-		stable = min(stable, open[0].first)
-	}
+	entry := l.offsets.unstable.abortedEntry(t)
 	l.offsets.Unlock()
 	if !t.aborted || !index {
 		return nil
 	}
-	return s.addAborted(l.handles, abortedEntry{AbortedTransaction{t.producerID, t.first}, t.last, stable})
+	return s.addAborted(l.handles, entry)
 }
 
 // takeFor returns how many bytes of the batches in records still fit into segment s, and the offset after these

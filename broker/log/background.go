@@ -55,7 +55,11 @@ func (m *Manager) FlushRolled() error {
 	sortLogs(logs)
 	var first error
 	for _, l := range logs {
-		if err := l.flush(false); err != nil && first == nil && l.Failure() != nil {
+		err := l.flush(false)
+		if err == nil {
+			err = l.updateChecksums()
+		}
+		if err != nil && first == nil && l.Failure() != nil {
 			first = err
 		}
 	}

@@ -89,8 +89,8 @@ func readOffsets(f env.FS, path string) (map[Name]int64, error) {
 	return offsets, nil
 }
 
-// writeOffsets replaces a checkpoint file that contains one offset for each log. It orders the lines by partition name.
-func writeOffsets(f env.FS, path string, offsets map[Name]int64) error {
+// offsetLines returns the lines of a checkpoint file that contains one offset for each log, ordered by partition name.
+func offsetLines(offsets map[Name]int64) []string {
 	names := make([]Name, 0, len(offsets))
 	for n := range offsets {
 		names = append(names, n)
@@ -100,5 +100,5 @@ func writeOffsets(f env.FS, path string, offsets map[Name]int64) error {
 	for i, n := range names {
 		lines[i] = n.Topic + " " + strconv.Itoa(int(n.Partition)) + " " + strconv.FormatInt(offsets[n], 10)
 	}
-	return writeCheckpoint(f, path, lines)
+	return lines
 }

@@ -208,32 +208,18 @@ func (c *compaction) readRecords(b recordbatch.Batch, hashed bool) error {
 // at the beginning of segments or batches.
 func (c *compaction) read(ctx context.Context, from, upTo int64, visit func(b recordbatch.Batch) (more bool, err error)) error {
 	for from < upTo {
-		s, err := c.log.Slice(Range{Offset: from, UpperBound: upTo, BytesMax: compactionReadBytes, AtLeastOne: true})
-		if errors.Is(err, ErrOffsetOutOfRange) {
+		p, err := c.log.read(Range{Offset: from, UpperBound: upTo, BytesMax: compactionReadBytes, AtLeastOne: true}, c.in)
+		if errors.Is(err, ErrOffsetOutOfRange) || errors.Is(err, ErrDamaged) {
 			return errChanged
 		}
-		if err != nil || s == nil {
+		if err != nil || len(p) == 0 {
 			return err
 		}
-		c.in = slices.Grow(c.in[:0], s.Len())[:s.Len()]
-		_, err = s.ReadAt(c.in, 0)
-		s.Release()
-		if err == errCut {
-			return errChanged
-		}
-		if err != nil {
-			return err
-		}
+		c.in = p
 		if err := c.pace(ctx, len(c.in)); err != nil {
 			return err
 		}
-		for b, err := range recordbatch.All(c.in) {
-			if err == nil {
-				err = b.CheckCRC()
-			}
-			if err != nil {
-				return err
-			}
+		for b := range recordbatch.All(c.in) {
 			from = b.NextOffset()
 			if more, err := visit(b); err != nil || !more {
 				return err

@@ -159,4 +159,4 @@ func (ld *loader) loadRemoval() error {
 	return nil
 }
 
-func (l *Log) hasKnownDamage() bool { return false }
+func (l *Log) hasKnownDamage() bool { return len(l.Damaged()) > 0 }

@@ -194,6 +194,9 @@ func (l *Log) swap(old []*segment, s *segment, truncations int) error {
 	for _, f := range s.files() {
 		l.handles.release(f)
 	}
+	if err == nil {
+		err = l.check(l.afterSwap(s))
+	}
 	if err == nil && len(s.abortedEntries()) == 0 {
 		l.handles.drop(&s.aborted.file)
 		err = l.check(removeIfThere(l.env.FS, s.aborted.file.path()))
@@ -203,6 +206,9 @@ func (l *Log) swap(old []*segment, s *segment, truncations int) error {
 
 // swapFiles does the steps of swap. list is the current list of segments, and the old ones are at the index at.
 func (l *Log) swapFiles(list []*segment, at int, old []*segment, s *segment) error {
+	if err := l.beforeSwap(old); err != nil {
+		return err
+	}
 	if err := l.renameNew(s, cleanedSuffix, swapSuffix); err != nil {
 		return err
 	}

@@ -68,6 +68,9 @@ type LogConfig struct {
 	// FlushInterval is the time after an append at which its sync starts at the latest (flush.ms). Default 0, which means
 	// no limit.
 	FlushInterval time.Duration
+	// KeepDamagedEnd keeps the log end if synced records before it are damaged or missing when the log is loaded. They
+	// are then damaged offsets. By default, the log ends before them, and [Recovered] reports them as lost.
+	KeepDamagedEnd bool
 }
 
 // NoCompactionLag means that MaxCompactionLag of [LogConfig] has no effect. It is the longest duration in milliseconds.
@@ -153,12 +156,21 @@ type Config struct {
 	// CleanerBytesPerSecondMax limits the bytes that compactions read and write in a second
 	// (log.cleaner.io.max.bytes.per.second). By default there is no limit.
 	CleanerBytesPerSecondMax float64
+	// ScrubInterval is the time between the starts of two checks of all logs (log.scrub.interval.ms). 0 turns
+	// [Manager.RunScrubber] off. Default 24 h.
+	ScrubInterval time.Duration
+	// ScrubBytesPerSecondMax limits the bytes that these checks read in a second (log.scrub.io.max.bytes.per.second). 0
+	// means no limit. Default 32 MiB.
+	ScrubBytesPerSecondMax int64
 	// StrayDelay is how long the directory of a stray log is kept. A log is stray if the metadata does not contain its
 	// partition. Negative means for ever. Default -1.
 	StrayDelay time.Duration
 	// OnFailure is called once for each log that goes offline, by the goroutine that found the failure. That goroutine
 	// may hold the log's locks, so OnFailure must neither block nor call the log. It may be nil.
 	OnFailure func(name Name, err error)
+	// OnDamage is called after [Log.Damaged] of a log has changed, and for a log that is loaded with damage. No lock of
+	// the log is held. It runs on the goroutine of any caller of the log, so it must not block. It may be nil.
+	OnDamage func(l *Log)
 	// OnRemoved is called for each directory of a deleted or stray log that [Manager.Run] has removed or failed to
 	// remove. It may be nil.
 	OnRemoved func(Removal)
@@ -180,6 +192,8 @@ func DefaultConfig(dir string) Config {
 		StrayDelay:            -1,
 
 		CleanerBytesPerSecondMax: math.MaxFloat64,
+		ScrubInterval:            24 * time.Hour,
+		ScrubBytesPerSecondMax:   32 << 20,
 	}
 }
 
@@ -194,6 +208,10 @@ func (c Config) Validate() error {
 		return fmt.Errorf("log: LoadsMax is %d, must be at least 1", c.LoadsMax)
 	case c.CleanerKeyBytesMax < keySlotBytes:
 		return fmt.Errorf("log: CleanerKeyBytesMax is %d, must be at least %d", c.CleanerKeyBytesMax, keySlotBytes)
+	case c.ScrubInterval < 0:
+		return fmt.Errorf("log: ScrubInterval is %v, must be at least 0", c.ScrubInterval)
+	case c.ScrubBytesPerSecondMax < 0:
+		return fmt.Errorf("log: ScrubBytesPerSecondMax is %d, must be at least 0", c.ScrubBytesPerSecondMax)
 	case !(c.CleanerBytesPerSecondMax > 0):
 		return fmt.Errorf("log: CleanerBytesPerSecondMax is %v, must be above 0", c.CleanerBytesPerSecondMax)
 	}

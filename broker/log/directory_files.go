@@ -143,6 +143,8 @@ type life struct {
 	// Unreported describes how the last process ended, if this was not yet reported to a controller. Otherwise it is
 	// nil.
 	Unreported *unreportedStop `json:"unreported,omitempty"`
+	// Checksums is set by releases that keep the checksums up to date. Earlier releases remove the field.
+	Checksums bool `json:"checksums,omitempty"`
 }
 
 type unreportedStop struct {
@@ -165,6 +167,7 @@ func readLife(f env.FS, dir string) (l life, found bool, err error) {
 }
 
 func writeLife(f env.FS, dir string, l life) error {
+	l.Checksums = true
 	data, err := json.Marshal(l)
 	if err != nil {
 		return err

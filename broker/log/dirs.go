@@ -42,7 +42,7 @@ func (m *Manager) Scan() ([]OnDisk, error) {
 			continue
 		}
 		d := OnDisk{Name: name, State: state, Base: e.Name()}
-		if d.TopicID, err = readPartitionMetadata(m.env.FS, m.path(d.Base)); err != nil {
+		if d.TopicID, err = m.topicIDOf(m.path(d.Base)); err != nil {
 			return nil, err
 		}
 		if d.TopicID.IsZero() {
@@ -223,7 +223,7 @@ func (m *Manager) sameTopic(r Replica, base string) (there bool, err error) {
 	if err != nil || !there {
 		return false, storage("stat", m.path(base), err)
 	}
-	id, err := readPartitionMetadata(m.env.FS, m.path(base))
+	id, err := m.topicIDOf(m.path(base))
 	if err != nil {
 		return false, err
 	}

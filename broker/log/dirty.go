@@ -69,6 +69,10 @@ func (l *Log) dirt(now time.Time) (dirt, error) {
 		return d, nil
 	}
 	since, err := list[first].timeAt(l.handles, max(from, l.LogStartOffset()))
+	if suspected(list[first].suspect(err)) != nil {
+		d.due = true // the pass finds the damage
+		return d, nil
+	}
 	if written := list[first].written.UnixMilli(); since == recordbatch.NoTimestamp || since > written {
 		since = written
 	}

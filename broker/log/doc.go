@@ -53,7 +53,8 @@
 // log.stray.before-rename, log.stray.renamed, log.stray.synced, log.checkpoint.before-write, log.checkpoint.written,
 // log.compaction.written, log.compaction.committed, log.compaction.old-renamed, log.compaction.renamed,
 // log.recovery.begin, log.recovery.before-cut, log.recovery.cut, log.recovery.segments-removed, log.start.life-written,
-// log.start.marker-removed, log.shutdown.flushed, log.shutdown.checkpoints-written, log.shutdown.marked.
+// log.start.marker-removed, log.shutdown.flushed, log.shutdown.checkpoints-written, log.shutdown.marked,
+// log.checksums.written.
 //
 // # Goroutines
 //

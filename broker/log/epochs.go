@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sort"
 	"strconv"
 	"sync"
 
 	"github.com/quorate/quorate/broker/partition"
+	"github.com/quorate/quorate/broker/recordbatch"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
 )
@@ -55,6 +57,73 @@ func (c *epochCache) all() []EpochEntry {
 	defer c.mu.RUnlock()
 	return slices.Clone(c.entries)
 }
+
+// history returns the current entries without copying them.
+func (c *epochCache) history() history {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return history{c.entries, noNext}
+}
+
+// history contains the leader epochs of the offsets below end.
+type history struct {
+	entries []EpochEntry
+	end     int64
+}
+
+// at returns the leader epoch of an offset. ok is false if it is unknown.
+func (h history) at(offset int64) (epoch int32, ok bool) {
+	i := len(h.entries)
+	if i > 0 && h.entries[i-1].StartOffset > offset {
+		i = sort.Search(i, func(i int) bool { return h.entries[i].StartOffset > offset })
+	}
+	if i == 0 || offset >= h.end {
+		return 0, false
+	}
+	return int32(h.entries[i-1].Epoch), true
+}
+
+// extended returns entries, followed by those of more that have newer epochs.
+func extended(entries, more []EpochEntry) []EpochEntry {
+	entries = slices.Clone(entries)
+	for _, e := range more {
+		if n := len(entries); n > 0 {
+			if e.Epoch <= entries[n-1].Epoch {
+				continue
+			}
+			e.StartOffset = max(e.StartOffset, entries[n-1].StartOffset+1)
+		}
+		entries = append(entries, e)
+	}
+	return entries
+}
+
+// correct replaces the epochs of a span by those that its batches have, and writes the file. start is the log start.
+func (c *epochCache) correct(found []EpochEntry, span Span, start int64) error {
+	c.mu.Lock()
+	before := slices.DeleteFunc(slices.Clone(c.entries), func(e EpochEntry) bool { return e.StartOffset >= span.Start || e.Epoch > found[0].Epoch })
+	after := slices.DeleteFunc(slices.Clone(c.entries), func(e EpochEntry) bool { return e.StartOffset < span.End })
+	c.entries = cutFromStart(extended(extended(before, found), after), start)
+	c.mu.Unlock()
+	return c.store()
+}
+
+// cover adds the epochs of repaired batches that start at an offset, if they are before the first known epoch.
+func (c *epochCache) cover(batches []byte, from int64) error {
+	c.mu.Lock()
+	var found []EpochEntry
+	for b := range recordbatch.All(batches) {
+		if len(c.entries) == 0 || b.LastOffset() < c.entries[0].StartOffset {
+			found = extended(found, []EpochEntry{{image.LeaderEpoch(b.LeaderEpoch()), from}})
+		}
+		from = b.NextOffset()
+	}
+	c.entries = extended(found, c.entries)
+	c.mu.Unlock()
+	return c.store()
+}
+
+func (c *epochCache) path() string { return filepath.Join(c.dir, epochFile) }
 
 // assigned adds e to a copy of entries, and returns the copy and true. Old entries are removed from the copy if their
 // epoch or their start offset is not lower than in e. If the last entry has the same epoch as e, and the same or a
@@ -116,7 +185,7 @@ func (c *epochCache) write(entries []EpochEntry) error {
 	for i, e := range entries {
 		lines[i] = strconv.Itoa(int(e.Epoch)) + " " + strconv.FormatInt(e.StartOffset, 10)
 	}
-	return writeCheckpoint(c.env.FS, filepath.Join(c.dir, epochFile), lines)
+	return writeCheckpoint(c.env.FS, c.path(), lines)
 }
 
 // end returns the end of a leader epoch in a log that ends at logEnd, as described at [Log.EndOffsetForEpoch]. ok is

@@ -86,7 +86,7 @@ func TestDirectoryOfALog(t *testing.T) {
 		"00000000000000000000.index", "00000000000000000000.log", "00000000000000000000.timeindex",
 		"00000000000000000002.index", "00000000000000000002.log", "00000000000000000002.snapshot", "00000000000000000002.timeindex",
 		"00000000000000000004.index", "00000000000000000004.log", "00000000000000000004.snapshot", "00000000000000000004.timeindex",
-		"00000000000000000005.snapshot", "leader-epoch-checkpoint", "partition.metadata",
+		"00000000000000000005.snapshot", "leader-epoch-checkpoint", "partition.checksums", "partition.metadata",
 	}
 	if diff := cmp.Diff(want, r.ls(dataDir+"/foo-0")); diff != "" {
 		t.Error(diff)

@@ -150,6 +150,7 @@ func (l *Log) close(keep bool) error {
 		err = l.check(l.settle())
 	}
 	l.epochs.close()
+	l.sums.close()
 	l.reads.Lock()
 	defer l.reads.Unlock()
 	l.closed.Store(true)
@@ -180,7 +181,9 @@ func (l *Log) settle() error {
 	}
 	l.raiseRecovery(end)
 	if s := l.active(); s.onDisk {
-		return s.sync(l.handles, true)
+		if err := s.sync(l.handles, true); err != nil {
+			return err
+		}
 	}
-	return nil
+	return l.storeChecksums(storeClosing)
 }

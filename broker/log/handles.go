@@ -44,9 +44,10 @@ const (
 	kindTimeIndex
 	kindSnapshot
 	kindAborted
+	kindGaps
 )
 
-var kindSuffix = [...]string{".log", ".index", ".timeindex", ".snapshot", ".txnindex"}
+var kindSuffix = [...]string{".log", ".index", ".timeindex", ".snapshot", ".txnindex", ".gaps"}
 
 func newHandles(fs env.FS, max int) *handles {
 	h := &handles{fs: fs, max: max}

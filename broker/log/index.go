@@ -25,17 +25,17 @@ func readOffsetEntry(e []byte) offsetEntry {
 	return offsetEntry{int32(binary.BigEndian.Uint32(e)), int32(binary.BigEndian.Uint32(e[4:]))}
 }
 
-// positionBefore returns the position of the last indexed batch that ends at or before the relative offset and begins
-// at or before the position limit. It returns 0 if there is no such batch.
-func (x *offsetIndex) positionBefore(h *handles, relative int32, limit int64) (int32, error) {
-	_, e, err := x.floor(h, func(entry []byte) bool {
+// before returns the entry of the last indexed batch that ends at or before the relative offset and begins at or before
+// the position limit. ok is false if there is no such batch.
+func (x *offsetIndex) before(h *handles, relative int32, limit int64) (e offsetEntry, ok bool, err error) {
+	_, p, err := x.floor(h, func(entry []byte) bool {
 		e := readOffsetEntry(entry)
 		return e.relative <= relative && int64(e.position) <= limit
 	})
-	if e == nil {
-		return 0, err
+	if p == nil {
+		return offsetEntry{}, false, err
 	}
-	return readOffsetEntry(e).position, nil
+	return readOffsetEntry(p), true, nil
 }
 
 // ends returns the first entry, the last entry and the number of entries.

@@ -33,7 +33,7 @@ func (m *Manager) Start(incarnation image.UUID) (Stop, error) {
 	}
 	boot, mount := bootID(f), env.MountID(f, dir)
 	stop := judgeStop(marker, epoch, before, ran, boot, mount)
-	inherited, err := m.readCheckpoints()
+	inherited, err := m.readCheckpoints(before.Checksums, marker, epoch)
 	if err != nil {
 		return Stop{}, err
 	}
@@ -181,7 +181,7 @@ func (m *Manager) Shutdown(epoch image.BrokerEpoch) error {
 		return nil
 	}
 	m.env.At("log.shutdown.checkpoints-written")
-	if err := writeCleanShutdown(m.env.FS, m.config.Dir, epoch); err != nil {
+	if err := m.markClean(epoch); err != nil {
 		return err
 	}
 	m.env.At("log.shutdown.marked")

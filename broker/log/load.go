@@ -1,7 +1,6 @@
 package log
 
 import (
-	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,16 +13,17 @@ import (
 // contain the log.
 type checkpointed struct {
 	recovery, start, high, compacted int64
+	// foreign is set if another release or program has written the files, or if this is unknown.
+	foreign bool
 }
 
-var notCheckpointed = checkpointed{-1, -1, -1, -1}
+var notCheckpointed = checkpointed{-1, -1, -1, -1, true}
 
 // Recovered describes what was found when a log was loaded.
 type Recovered struct {
 	// Clean is set if the last shutdown was clean, so that the log needed no recovery.
 	Clean bool
-	// IndexRebuilt is set if an index file was missing or damaged. The indexes of that segment and all later ones were
-	// then built again from the records.
+	// IndexRebuilt is set if an index file was missing or damaged. It was built again from the records.
 	IndexRebuilt bool
 	// ScannedBytes is the number of bytes that were read and checked.
 	ScannedBytes int64
@@ -45,7 +45,7 @@ type Recovered struct {
 func (l *Log) load(clean bool, c checkpointed) (Recovered, error) {
 	r := Recovered{Clean: clean}
 	ld := loader{l: l, clean: clean, checkpoint: c, result: &r}
-	for _, step := range []func() error{ld.clearLeftovers, ld.removeRetired, ld.loadSegments, ld.placeEpochs, ld.placeOffsets, ld.loadRemoval} {
+	for _, step := range []func() error{ld.clearLeftovers, ld.removeRetired, ld.loadSegments, ld.closeDamaged, ld.placeEpochs, ld.placeOffsets, ld.loadRemoval} {
 		if err := step(); err != nil {
 			for _, s := range slices.Concat(ld.segments, *l.segments.Load()) {
 				s.close(l.handles)
@@ -55,7 +55,7 @@ func (l *Log) load(clean bool, c checkpointed) (Recovered, error) {
 	}
 	r.LogEndOffset = l.LogEndOffset()
 	r.Lost = max(0, c.high-r.LogEndOffset)
-	r.Unsynced = r.Lost > 0 && !clean && r.LogEndOffset >= c.recovery
+	r.Unsynced = r.Lost > 0 && !clean && r.LogEndOffset >= ld.checkpoint.recovery
 	return r, nil
 }
 
@@ -65,6 +65,7 @@ type loader struct {
 	clean      bool
 	checkpoint checkpointed
 	result     *Recovered
+	evidence
 
 	bases     []int64 // of the .log files
 	files     map[string]bool
@@ -113,6 +114,9 @@ func (ld *loader) clearLeftovers() error {
 	if err := ld.completeSwaps(swaps); err != nil {
 		return err
 	}
+	if err := ld.readEvidence(); err != nil {
+		return err
+	}
 	return ld.sortFiles()
 }
 
@@ -145,60 +149,50 @@ func (ld *loader) sortFiles() error {
 }
 
 // placeEpochs fills the epoch cache. For segments whose batches were checked, it uses the epochs in the batches. For
-// the other segments, it uses the epoch file. It removes entries outside the log.
+// the other segments and for holes, it uses the checksums and the epoch file. It removes entries outside the log.
 //
-// It also corrects the log start if the first entry of the epoch file starts later than the log start in the
-// checkpoint. The epoch file is written whenever the log start moves, but the checkpoint may be a minute old.
+// Without checksums, it also corrects the log start if the first entry of the epoch file starts later than the log start
+// in the checkpoint. The epoch file is written whenever the log start moves, but the checkpoint may be a minute old.
 func (ld *loader) placeEpochs() error {
-	l := ld.l
-	entries, err := readEpochs(l.env.FS, l.dir)
-	stored := slices.Clone(entries)
-	if len(stored) > 0 && stored[0].StartOffset <= ld.end {
-		ld.checkpoint.start = max(ld.checkpoint.start, stored[0].StartOffset)
+	l, entries, stored := ld.l, ld.epochs, ld.stored
+	if !ld.exactStart && len(entries) > 0 && entries[0].StartOffset <= ld.end {
+		ld.checkpoint.start = max(ld.checkpoint.start, entries[0].StartOffset)
 	}
-	if err != nil && !errors.Is(err, ErrMalformed) {
-		return err
-	}
-	if err != nil {
-		stored = []EpochEntry{{Epoch: -1}} // will be replaced
-	}
+	unread := ld.end // the batches below this offset were not read
 	if ld.scannedFrom >= 0 {
-		entries = slices.DeleteFunc(entries, func(e EpochEntry) bool { return e.StartOffset >= ld.scannedFrom })
-		for _, e := range ld.scanned {
-			if n := len(entries); n == 0 || entries[n-1].Epoch < e.Epoch {
-				entries = append(entries, e)
-			}
+		if unread = ld.scannedFrom; ld.salvaged {
+			unread = max(unread, ld.checkpoint.recovery)
 		}
+		entries = extended(slices.DeleteFunc(entries, func(e EpochEntry) bool { return e.StartOffset >= unread }), ld.scanned)
 	}
-	if ld.end > ld.start() && (len(entries) == 0 || entries[0].StartOffset > ld.start()) {
-		if err := ld.scanEpochs(); err != nil { // the file is missing, or its log start is wrong
+	incomplete := len(entries) == 0 || entries[0].StartOffset > ld.start()
+	if ld.end > ld.start() && (incomplete || ld.epochsLost && unread > max(ld.sums.Synced, ld.segments[0].base)) {
+		scanned, err := ld.scanEpochs() // the file is missing, or its log start is wrong
+		if err != nil {
 			return err
 		}
-		entries = ld.scanned
+		entries = extended(ld.sums.Epochs, scanned)
 	}
 	entries = slices.DeleteFunc(entries, func(e EpochEntry) bool { return e.StartOffset >= ld.end })
 	entries = cutFromStart(entries, ld.start())
 	l.epochs.entries, l.epochs.stored = entries, stored
-	if len(stored) > 0 && (len(entries) == 0 || entries[0] != stored[0]) {
-		return l.epochs.store() // the next start would read a wrong log start from the file
+	confirmed := min(len(ld.sums.Epochs), len(entries))
+	if len(stored) > 0 && (len(entries) == 0 || entries[0] != stored[0]) || !slices.Equal(entries[:confirmed], stored[:min(confirmed, len(stored))]) {
+		return l.epochs.store() // the next start could read a wrong log start or wrong epochs from the file
 	}
 	return nil
 }
 
 // scanEpochs reads the leader epochs from all batches. It is needed if the epoch file is missing or wrong.
-func (ld *loader) scanEpochs() error {
-	ld.scanned = nil
+func (ld *loader) scanEpochs() (scanned []EpochEntry, err error) {
 	for _, s := range ld.segments {
-		end := s.base
-		if err := s.scan(ld.l.handles, 0, func(b recordbatch.Batch, _ int64) (bool, error) {
-			ld.noteEpoch(b, end)
-			end = b.NextOffset()
-			return true, nil
-		}); err != nil {
-			return err
+		e := ld.l.plan(s, reading{})
+		if err := e.inspect(); err != nil {
+			return nil, err
 		}
+		scanned = extended(scanned, e.epochs)
 	}
-	return nil
+	return scanned, nil
 }
 
 // noteEpoch adds the leader epoch of a batch to ld.scanned, if it is a new one. end is the end of the previous batch,
@@ -242,6 +236,10 @@ func (ld *loader) placeOffsets() error {
 	if err := ld.dropSnapshots(min(ld.end, ld.scannedFrom)); err != nil {
 		return err
 	}
+	l.cutting = ld.sums.Cutting || ld.end < ld.sums.Synced
+	if err := ld.examineSuspects(); err != nil {
+		return err
+	}
 	if err := l.reloadProducers(ld.end, ld.scannedFrom); err != nil {
 		return err
 	}
@@ -253,7 +251,7 @@ func (ld *loader) placeOffsets() error {
 func (ld *loader) storeAborted() error {
 	l := ld.l
 	changed := false
-	for _, s := range ld.segments {
+	for _, s := range *l.segments.Load() {
 		if s.base < ld.scannedFrom || len(s.abortedEntries()) == 0 && !ld.files[filepath.Base(s.aborted.file.path())] {
 			continue
 		}

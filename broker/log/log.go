@@ -67,7 +67,14 @@ type Log struct {
 		removal          removal
 		grown            time.Time
 		unstable         unstable
+		// frozen is the last stable offset plus 1 while unstable is being built again, otherwise 0.
+		frozen int64
 	}
+
+	damage damage
+	sums   checksumsWriter
+	// cutting is set while the checksums say that a truncation is in progress. Protected by mu.
+	cutting bool
 
 	closed atomic.Bool
 	failed atomic.Pointer[StorageError]
@@ -82,6 +89,12 @@ type host interface {
 	// lowerRecovery writes the recovery point checkpoint after the log was truncated below its recovery point.
 	// Otherwise the next start would trust new records that are not synced.
 	lowerRecovery(name Name, to int64) error
+	// lowerCompacted writes the checkpoint of the compacted offsets before a repair adds records below that offset.
+	lowerCompacted() error
+	// damageChanged is called without a lock after the damaged offsets have changed.
+	damageChanged(l *Log, damaged []Span)
+	// rebuilt is called when a damaged file is built again.
+	rebuilt(path string)
 	// removeLater removes files in the background at the time due.
 	removeLater(paths []string, due time.Time)
 	// failed is called once when the log goes offline.

@@ -16,111 +16,104 @@ type TimestampOffset struct {
 // the records of its batch cannot be read, it returns the first offset of the batch. (Kafka:
 // UnifiedLog.fetchOffsetByTimestamp.)
 //
+// The error wraps [ErrDamaged] if the record may be among damaged offsets.
+//
 // For the earliest offset, use [Log.LogStartOffset]. For the latest offset, use [Log.LogEndOffset] or
 // [Log.HighWatermark].
 func (l *Log) OffsetForTimestamp(timestampMs int64) (t TimestampOffset, ok bool, err error) {
-	l.reads.RLock()
-	defer l.reads.RUnlock()
-	if err := l.usable(); err != nil {
-		return TimestampOffset{}, false, err
-	}
-	start, _, end := l.Offsets()
-	for _, s := range *l.segments.Load() {
-		if newest, _ := s.newest(); newest < timestampMs {
-			continue
+	err = l.retrying(func() (err error) {
+		start, _, end := l.Offsets()
+		for _, s := range *l.segments.Load() {
+			span := Span{start, end}.intersect(Span{s.base, s.end.Load()})
+			if t, ok, err = l.offsetForTimestamp(s, timestampMs, span); err != nil || ok {
+				return s.suspect(err)
+			}
 		}
-		t, ok, err = s.offsetForTimestamp(l.handles, timestampMs, start, end)
-		if err != nil || ok {
-			return t, ok, l.check(err)
-		}
-	}
-	return TimestampOffset{}, false, nil
+		return nil
+	})
+	return t, ok && err == nil, err
 }
 
 // MaxTimestampOffset returns the record with the largest timestamp. If several records have this timestamp, it returns
 // the first of them. ok is false if the log is empty or has no timestamps. (KIP-734.)
 func (l *Log) MaxTimestampOffset() (t TimestampOffset, ok bool, err error) {
-	l.reads.RLock()
-	defer l.reads.RUnlock()
-	if err := l.usable(); err != nil {
-		return TimestampOffset{}, false, err
-	}
-	start, _, _ := l.Offsets()
-	var in *segment
-	newest, at := recordbatch.NoTimestamp, int64(0)
-	for _, s := range *l.segments.Load() {
-		if ts, offset := s.newest(); ts > newest && offset >= start {
-			in, newest, at = s, ts, offset
+	err = l.retrying(func() error {
+		start, _, end := l.Offsets()
+		list := *l.segments.Load()
+		var in *segment
+		newest, at := recordbatch.NoTimestamp, int64(0)
+		for _, s := range list {
+			if ts, offset := s.newest(); ts > newest && offset >= start {
+				in, newest, at = s, ts, offset
+			}
 		}
-	}
-	if in == nil {
-		return TimestampOffset{}, false, nil
-	}
-	f, ok, err := in.find(l.handles, at)
-	if err != nil || !ok {
-		return TimestampOffset{}, false, l.check(err)
-	}
-	b, err := in.batchAt(l.handles, f)
-	if err != nil {
-		return TimestampOffset{}, false, l.check(err)
-	}
-	r := newestOf(b)
-	return TimestampOffset{r.offset, r.timestamp, image.LeaderEpoch(b.LeaderEpoch())}, true, nil
+		for _, s := range list {
+			if h, lost := s.holeWith(newest+1, Span{start, end}); lost {
+				return l.errDamaged(h.Start)
+			}
+		}
+		if in == nil {
+			return nil
+		}
+		return l.eachBatch(Span{at, min(at+1, end)}, func(Span) error { return l.errDamaged(at) }, func(b recordbatch.Batch, _ *segment) (bool, error) {
+			r := newestOf(b)
+			t, ok = TimestampOffset{r.offset, r.timestamp, image.LeaderEpoch(b.LeaderEpoch())}, true
+			return false, nil
+		})
+	})
+	return t, ok && err == nil, err
 }
 
-func (s *segment) offsetForTimestamp(h *handles, timestampMs, start, end int64) (t TimestampOffset, ok bool, err error) {
-	from := s.base
-	before, known, err := s.times.before(h, timestampMs)
+// holeWith returns the first hole in a span that may contain a timestamp of at least timestampMs.
+func (s *segment) holeWith(timestampMs int64, span Span) (hole, bool) {
+	for _, h := range s.holeList() {
+		if h.Newest >= timestampMs && h.overlaps(span) {
+			return h, true
+		}
+	}
+	return hole{}, false
+}
+
+// offsetForTimestamp searches the offsets in span, which are in the segment s.
+func (l *Log) offsetForTimestamp(s *segment, timestampMs int64, span Span) (t TimestampOffset, ok bool, err error) {
+	h, lost := s.holeWith(timestampMs, span)
+	if lost {
+		span.End = h.Start
+	}
+	if newest, _ := s.newest(); newest >= timestampMs && !span.Empty() {
+		t, ok, err = l.searchTimestamp(s, timestampMs, span)
+	}
+	if lost && !ok && err == nil {
+		err = l.errDamaged(h.Start)
+	}
+	return t, ok, err
+}
+
+func (l *Log) searchTimestamp(s *segment, timestampMs int64, span Span) (t TimestampOffset, ok bool, err error) {
+	start := span.Start
+	before, indexed, err := s.times.before(l.handles, timestampMs)
 	if err != nil {
 		return t, false, err
 	}
-	if known {
-		from += int64(before.relative) + 1
+	at := s.base + int64(before.relative)
+	wrong := refuse(ErrCorruptBatch, "the time index has timestamp %d at offset %d, but the segment does not", before.timestamp, at)
+	if indexed = indexed && at >= start; indexed && at >= s.end.Load() {
+		return t, false, wrong
+	} else if indexed {
+		span.Start = at
 	}
-	f, there, err := s.find(h, max(from, start))
-	if err != nil || !there {
-		return t, false, err
-	}
-	for {
-		f, there, err = s.findTimestamp(h, f.position, timestampMs)
-		if err != nil || !there || f.base >= end {
-			return t, false, err
+	err = l.eachBatch(span, func(Span) error { return nil }, func(b recordbatch.Batch, _ *segment) (bool, error) {
+		if indexed && (b.LastOffset() != at || b.MaxTimestamp() != before.timestamp) {
+			return false, wrong
 		}
-		b, err := s.batchAt(h, f)
-		if err != nil {
-			return t, false, err
-		}
-		if r, ok := firstAt(b, start, timestampMs); ok {
-			return TimestampOffset{r.offset, r.timestamp, image.LeaderEpoch(b.LeaderEpoch())}, true, nil
-		}
-		f.position += int64(f.bytes) // the records with that timestamp are below the log start
-	}
-}
-
-// findTimestamp returns the first batch with a timestamp of at least timestampMs. The search starts at the file
-// position begin.
-func (s *segment) findTimestamp(h *handles, begin, timestampMs int64) (f found, ok bool, err error) {
-	err = s.scan(h, begin, func(b recordbatch.Batch, position int64) (bool, error) {
-		if b.MaxTimestamp() < timestampMs {
+		if indexed = false; b.MaxTimestamp() < timestampMs {
 			return true, nil
 		}
-		f, ok = found{position, b.Size(), b.BaseOffset(), b.NextOffset()}, true
-		return false, nil
+		var r recordTime
+		if r, ok = firstAt(b, start, timestampMs); ok { // otherwise these records are below the log start
+			t = TimestampOffset{r.offset, r.timestamp, image.LeaderEpoch(b.LeaderEpoch())}
+		}
+		return !ok, nil
 	})
-	return f, ok, err
-}
-
-// batchAt reads the batch at the position f.
-func (s *segment) batchAt(h *handles, f found) (recordbatch.Batch, error) {
-	file, err := h.acquire(&s.log, false)
-	if err != nil {
-		return nil, err
-	}
-	defer h.release(&s.log)
-	p := make([]byte, f.bytes)
-	if err := readFull(file, p, f.position); err != nil {
-		return nil, storage("read", s.path(kindLog), err)
-	}
-	b, _, err := recordbatch.Next(p)
-	return b, err
+	return t, ok, err
 }

@@ -70,8 +70,10 @@ type Manager struct {
 	flushes map[*Log]bool
 	files   []laterRemoval
 
-	cleaner cleaner
-	syncs   syncQueue
+	cleaner  cleaner
+	scrubber scrubber
+	sums     directorySums
+	syncs    syncQueue
 }
 
 // opening is an entry of Manager.logs. One goroutine opens the log or renames its directory, and then closes the
@@ -175,6 +177,9 @@ func (m *Manager) open(r Replica, config LogConfig) (*Log, Recovered, error) {
 		m.mu.Unlock()
 	}
 	close(o.done)
+	if o.err == nil {
+		o.log.announce()
+	}
 	return o.log, recovered, o.err
 }
 
@@ -204,6 +209,7 @@ func (m *Manager) openDir(r Replica, config LogConfig) (*Log, Recovered, error) 
 	l.setSegments(nil)
 	l.epochs.env, l.epochs.dir = m.env, dir
 	l.producers = newProducers(0)
+	l.sums.generation = m.sums.generation()
 	if made {
 		l.setSegments([]*segment{newSegment(dir, 0, m.env.Now())})
 		return l, Recovered{Clean: true}, nil
@@ -225,7 +231,7 @@ func (m *Manager) openDir(r Replica, config LogConfig) (*Log, Recovered, error) 
 // If the directory has neither records nor a topic id, an earlier process stopped before it had written the id.
 // identify then writes the id, and existed is false.
 func (m *Manager) identify(r Replica, dir string) (existed bool, err error) {
-	id, err := readPartitionMetadata(m.env.FS, dir)
+	id, err := m.topicIDOf(dir)
 	if err != nil {
 		return false, err
 	}
@@ -279,7 +285,10 @@ func (m *Manager) inherit(name Name) (clean bool, c checkpointed) {
 		return offset
 	}
 	// The offsets are not deleted from m.inherited, because m.write needs them until the log is in m.logs.
-	return m.clean, checkpointed{recovery: take(recoveryPoints), start: take(logStarts), high: take(highWatermarks), compacted: take(compactedOffsets)}
+	return m.clean, checkpointed{
+		recovery: take(recoveryPoints), start: take(logStarts), high: take(highWatermarks), compacted: take(compactedOffsets),
+		foreign: m.sums.began.Load().foreign,
+	}
 }
 
 func (m *Manager) path(base string) string { return filepath.Join(m.config.Dir, base) }

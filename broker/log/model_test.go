@@ -434,6 +434,10 @@ func (x *machine) tear() {
 		}
 	}
 	if rapid.Bool().Draw(x.t, "flip") {
+		if least < x.l.RecoveryPoint() {
+			x.resume(x.m, x.m, x.m.end) // a crash does not tear synced records; see TestAnyDamageOfAnyFile
+			return
+		}
 		if in := at - position; in < 8 || in < 16 && in >= 12 {
 			x.resume(x.m, x.m, x.m.end) // the checksum does not cover offset and leader epoch, only the neighbours limit them
 			return

@@ -2,7 +2,6 @@ package log
 
 import (
 	"errors"
-	"fmt"
 	"hash/maphash"
 	"maps"
 	"slices"
@@ -32,18 +31,8 @@ var withoutCheckpoint = [checkpointKinds]string{
 
 var linesSeed = maphash.MakeSeed()
 
-func (m *Manager) readCheckpoints() (all [checkpointKinds]map[Name]int64, err error) {
-	for k := range checkpointKinds {
-		all[k], err = readOffsets(m.env.FS, m.path(checkpointFile[k]))
-		if errors.Is(err, ErrMalformed) {
-			return all, fmt.Errorf("%w; if the disk has no errors, remove the file and start again: %s", err, withoutCheckpoint[k])
-		}
-		if err != nil {
-			return all, err
-		}
-	}
-	return all, nil
-}
+// lowerCompacted writes the checkpoint of the compacted offsets. It implements the interface host.
+func (m *Manager) lowerCompacted() error { return m.write(compactedOffsets, false) }
 
 // WriteHighWatermarks writes the high watermark checkpoint if its content has changed.
 func (m *Manager) WriteHighWatermarks() error { return m.write(highWatermarks, false) }
@@ -87,7 +76,7 @@ func (m *Manager) write(k checkpointKind, always bool) error {
 		return nil
 	}
 	m.env.At("log.checkpoint.before-write")
-	if err := writeOffsets(m.env.FS, m.path(checkpointFile[k]), lines); err != nil {
+	if err := m.writeChecked(k, lines); err != nil {
 		m.distrust(err)
 		m.mu.Lock()
 		maps.Copy(m.stale[k], stale)

@@ -61,6 +61,8 @@ type producers struct {
 	end int64
 	// snapshotEnd is the offset of the newest snapshot on disk, or -1.
 	snapshotEnd int64
+	// blind is set if the state lacks the batches of a hole. It must then not be saved.
+	blind bool
 	// verifying contains the producers for which the transaction coordinator was asked. See [Log.Verify].
 	verifying    map[int64]verifying
 	verification uint64 // the last number in verifying

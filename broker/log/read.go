@@ -3,9 +3,9 @@ package log
 import (
 	"errors"
 	"io"
+	"math"
 	"net"
 
-	"github.com/quorate/quorate/broker/recordbatch"
 	"github.com/quorate/quorate/internal/env"
 )
 
@@ -25,17 +25,21 @@ type Range struct {
 }
 
 // Read returns the whole batches that r selects, but only from one segment. The caller reads the batches of the next
-// segment with another call. Read returns nil if the first batch ends above the upper bound or is too large.
+// segment with another call. Read returns nil if the first batch ends above the upper bound or is too large. It checks the
+// batches like [Slice.Bytes].
 //
-// Errors: OFFSET_OUT_OF_RANGE when the offset is below the log start or above the log end; CORRUPT_MESSAGE when the
-// stored bytes are not a batch.
-func (l *Log) Read(r Range) ([]byte, error) {
+// Errors: OFFSET_OUT_OF_RANGE when the offset is below the log start or above the log end; [ErrDamaged] when the offset
+// is damaged. A read that starts before damaged offsets ends before them.
+func (l *Log) Read(r Range) ([]byte, error) { return l.read(r, nil) }
+
+// read is like Read, but uses buf if it is large enough.
+func (l *Log) read(r Range, buf []byte) ([]byte, error) {
 	for {
 		s, err := l.Slice(r)
 		if s == nil {
 			return nil, err
 		}
-		p, err := s.Bytes()
+		p, err := s.bytes(buf)
 		s.Release()
 		if err != errCut { // after a truncation the range is read again, because other records may be there now
 			return p, err
@@ -44,14 +48,17 @@ func (l *Log) Read(r Range) ([]byte, error) {
 }
 
 // Slice finds the same batches as [Log.Read], but does not read them into memory. It returns a reference to their place
-// in the file, or nil if there are no batches. It checks only the headers of the first and the last batches. The caller
-// must release the slice.
-func (l *Log) Slice(r Range) (*Slice, error) {
-	l.reads.RLock()
-	defer l.reads.RUnlock()
-	if err := l.usable(); err != nil {
-		return nil, err
-	}
+// in the file, or nil if there are no batches. It refuses known damage, but checks only the headers that it needs to find
+// the batches. The caller must release the slice.
+func (l *Log) Slice(r Range) (s *Slice, err error) {
+	err = l.retrying(func() (err error) {
+		s, err = l.sliceBeforeDamage(r)
+		return err
+	})
+	return s, err
+}
+
+func (l *Log) sliceBeforeDamage(r Range) (*Slice, error) {
 	start, _, end := l.Offsets()
 	if r.Offset < start || r.Offset > end {
 		return nil, refuse(ErrOffsetOutOfRange, "offset %d is outside %d to %d of %s", r.Offset, start, end, l.name)
@@ -60,17 +67,37 @@ func (l *Log) Slice(r Range) (*Slice, error) {
 	if r.Offset >= r.UpperBound || (r.BytesMax <= 0 && !r.AtLeastOne) {
 		return nil, nil
 	}
+	good := r.UpperBound
+	if damaged, ok := firstAfter(l.damage.known.get(), r.Offset); ok {
+		good = min(good, damaged.Start)
+	}
+	if doubt, ok := firstAfter(l.damage.doubt.get(), r.Offset); ok && r.Aborted {
+		good = min(good, doubt.Start)
+	}
+	limited := good < r.UpperBound
+	r.UpperBound = good
 	s, err := l.slice(r)
-	return s, l.check(err)
+	if s == nil && err == nil && limited && (r.AtLeastOne || good <= r.Offset) {
+		return nil, l.errDamaged(r.Offset)
+	}
+	return s, err
 }
 
+// slice does the work of Slice for offsets that are not damaged. The error may be a [suspicion].
 func (l *Log) slice(r Range) (*Slice, error) {
 	list := *l.segments.Load()
 	list = list[max(0, segmentAt(list, r.Offset)):]
 	for i, s := range list {
+		from := max(r.Offset, s.base)
+		if from >= r.UpperBound {
+			break
+		}
 		f, ok, err := s.find(l.handles, r.Offset)
+		if err == nil && !ok && from < s.end.Load() {
+			err = refuse(ErrCorruptBatch, "the segment ends before offset %d", from)
+		}
 		if err != nil {
-			return nil, err
+			return nil, s.suspect(err)
 		}
 		if !ok {
 			continue
@@ -78,25 +105,33 @@ func (l *Log) slice(r Range) (*Slice, error) {
 		if f.next > r.UpperBound || (f.bytes > r.BytesMax && !r.AtLeastOne) {
 			return nil, nil
 		}
-		end, err := s.findEnd(l.handles, f, r.UpperBound, f.position+int64(r.BytesMax))
-		if err != nil {
-			return nil, err
-		}
-		var aborted []AbortedTransaction
-		if r.Aborted {
-			if aborted, err = l.abortedInSlice(list[i:], r.Offset, r.UpperBound, end); err != nil {
-				return nil, err
-			}
-		}
-		file, err := l.handles.acquire(&s.log, false)
-		if err != nil {
-			return nil, err
-		}
-		return &Slice{
-			Aborted: aborted, log: l, segment: s, file: file, position: f.position, length: int(end - f.position), cuts: s.cuts.Load(),
-		}, nil
+		slice, err := l.sliceFrom(list[i:], f, r)
+		return slice, s.suspect(err)
 	}
 	return nil, nil
+}
+
+// sliceFrom returns the slice that starts with the batch f of the first segment in list.
+func (l *Log) sliceFrom(list []*segment, f found, r Range) (*Slice, error) {
+	s := list[0]
+	end, err := s.findEnd(l.handles, f, r.UpperBound, f.position+min(int64(r.BytesMax), math.MaxInt32))
+	if err != nil {
+		return nil, err
+	}
+	var aborted []AbortedTransaction
+	if r.Aborted {
+		if aborted, err = l.abortedInSlice(list, r.Offset, r.UpperBound, end); err != nil {
+			return nil, err
+		}
+	}
+	file, err := l.handles.acquire(&s.log, false)
+	if err != nil {
+		return nil, err
+	}
+	return &Slice{
+		Aborted: aborted, log: l, segment: s, file: file, position: f.position, length: int(end - f.position), cuts: s.cuts.Load(),
+		offset: r.Offset, first: f, epochs: new(l.epochs.history()),
+	}, nil
 }
 
 // Slice refers to consecutive whole batches in the file of one segment. The file stays open until Release, even if the
@@ -112,6 +147,11 @@ type Slice struct {
 	length   int
 	cuts     int32 // of the segment, when the slice was made
 	err      error
+
+	// offset is the requested offset. first and epochs are what the batches are checked against.
+	offset int64
+	first  found
+	epochs *history
 }
 
 // errCut is returned if the segment of a slice was truncated after the slice was created. The file may then contain
@@ -130,14 +170,9 @@ func (s *Slice) ReadAt(p []byte, off int64) (int, error) {
 	return len(p), s.checked(readFull(s.file, p, s.position+off))
 }
 
-// Bytes returns a copy of the batches. If a batch has a damaged header, the copy ends before this batch.
-func (s *Slice) Bytes() ([]byte, error) {
-	p := make([]byte, s.length)
-	if _, err := s.ReadAt(p, 0); err != nil {
-		return nil, err
-	}
-	return intactBatches(p)
-}
+// Bytes returns a copy of the batches, after checking their checksums, offsets and leader epochs. The copy ends before the
+// first damaged batch, and the log records the damage. If this is the first batch, the error wraps [ErrDamaged].
+func (s *Slice) Bytes() ([]byte, error) { return s.bytes(nil) }
 
 // SendTo writes at most max bytes of the slice to a connection, starting at offset off of the slice. It returns how
 // many bytes it has written. If the connection is plain TCP, the kernel copies the bytes. After an error, [Slice.Err]
@@ -168,7 +203,9 @@ func (s *Slice) checked(err error) error {
 	case s.segment.cuts.Load() != s.cuts:
 		s.err = errCut
 	case err != nil:
-		s.err = s.log.check(storage("read", s.segment.path(kindLog), err))
+		if s.err = s.log.investigate(s.segment.suspect(storage("read", s.segment.path(kindLog), err))); s.err == nil {
+			s.err = errCut
+		}
 	}
 	return s.err
 }
@@ -178,20 +215,3 @@ func (s *Slice) Err() error { return s.err }
 
 // Release allows the file to be closed. It must be called exactly once.
 func (s *Slice) Release() { s.log.handles.release(&s.segment.log) }
-
-// intactBatches returns the batches in p before the first one with a damaged header. If the first batch in p has a
-// damaged header, it returns an error.
-func intactBatches(p []byte) ([]byte, error) {
-	n := 0
-	for len(p)-n >= recordbatch.HeaderBytes {
-		size, err := recordbatch.SizeOf(p[n:])
-		if err != nil && n == 0 {
-			return nil, err
-		}
-		if err != nil || n+size > len(p) {
-			break
-		}
-		n += size
-	}
-	return p[:n:n], nil
-}

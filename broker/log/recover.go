@@ -3,15 +3,14 @@ package log
 import (
 	"io"
 	"math"
-	"path/filepath"
 
 	"github.com/quorate/quorate/broker/recordbatch"
 	"github.com/quorate/quorate/internal/env"
 )
 
 // loadSegments opens the segments. After a clean shutdown it trusts all of them, otherwise only those below the
-// recovery point. At the first segment that is not trusted or has an invalid index, it starts to read and check every
-// batch, up to the end of the log. At the first invalid batch, it truncates the log.
+// recovery point. It reads and checks every batch of the other ones. An invalid batch below the recovery point is damage.
+// At the first invalid batch above it, the log is truncated.
 func (ld *loader) loadSegments() error {
 	l := ld.l
 	ld.scannedFrom = -1
@@ -20,16 +19,15 @@ func (ld *loader) loadSegments() error {
 		if err != nil {
 			return err
 		}
-		if ld.scannedFrom >= 0 && (base < ld.end || base > max(ld.end, ld.checkpoint.recovery)) {
+		if ld.scannedFrom >= 0 && base != ld.end {
 			return ld.removeFrom(i) // the segments overlap, or the end of the previous segment is lost
 		}
 		next := int64(noNext)
 		if i+1 < len(ld.bases) {
 			next = ld.bases[i+1]
 		}
-		trusted := ld.scannedFrom < 0 && (ld.clean || next <= ld.checkpoint.recovery)
 		ld.segments = append(ld.segments, s)
-		cut, err := ld.loadSegment(s, next, trusted)
+		cut, err := ld.loadSegment(s, next)
 		if err != nil {
 			return err
 		}
@@ -43,19 +41,12 @@ func (ld *loader) loadSegments() error {
 	return nil
 }
 
-// removeRetired removes the segments below the log start in the epoch file. Retention does not sync the directory after
+// removeRetired removes the segments below the log start. Retention does not sync the directory after
 // it has renamed their files, so their old names can reappear after a power failure, also without content. Recovery would
 // then end the log there.
 func (ld *loader) removeRetired() error {
-	if len(ld.bases) < 2 {
-		return nil
-	}
-	epochs, err := readEpochs(ld.l.env.FS, ld.l.dir)
-	if err != nil || len(epochs) == 0 {
-		return nil // placeEpochs handles the error
-	}
 	n := 0
-	for n+1 < len(ld.bases) && ld.bases[n+1] <= epochs[0].StartOffset {
+	for n+1 < len(ld.bases) && ld.bases[n+1] <= ld.retired {
 		n++
 	}
 	var list []*segment
@@ -92,6 +83,8 @@ func (l *Log) openSegment(base int64) (*segment, error) {
 		return nil, storage("stat", s.path(kindLog), err)
 	}
 	s.onDisk = true
+	s.checked.Store(false)
+	s.end.Store(noNext)
 	s.created = info.ModTime()
 	s.size.Store(info.Size())
 	for _, x := range s.indexes() {
@@ -110,34 +103,15 @@ func (l *Log) openSegment(base int64) (*segment, error) {
 // noNext is used as the base offset of the next segment if there is none.
 const noNext = math.MaxInt64
 
-// loadSegment prepares one segment for use. next is the base offset of the next segment, or noNext. loadSegment checks
-// every batch if the segment is not trusted or has an invalid index. cut reports whether the segment was truncated at an
-// invalid batch.
-func (ld *loader) loadSegment(s *segment, next int64, trusted bool) (cut bool, err error) {
-	h, last := ld.l.handles, next == noNext
-	if trusted {
-		sound, err := s.sound(h, last)
-		if err == nil && sound && ld.files[filepath.Base(s.aborted.file.path())] {
-			if err = s.loadAborted(ld.l.env.FS); err == errAborted {
-				sound, err = false, nil
-			}
-		}
-		if err != nil {
+// loadSegment prepares one segment for use. next is the base offset of the next segment, or noNext. cut reports whether
+// the segment was truncated at an invalid batch.
+func (ld *loader) loadSegment(s *segment, next int64) (cut bool, err error) {
+	if next != noNext && (ld.clean || next <= ld.checkpoint.recovery) {
+		return false, ld.loadSynced(s, next)
+	}
+	if ld.clean {
+		if ok, err := ld.loadLast(s); ok || err != nil {
 			return false, err
-		}
-		ld.result.IndexRebuilt = !sound
-		if sound && !last {
-			return false, s.loadNewest(h)
-		}
-		if sound {
-			end, err := s.loadTail(h)
-			if err != nil && !isRefusal(err) {
-				return false, err
-			}
-			if err == nil {
-				ld.end = end
-				return false, nil
-			}
 		}
 	}
 	return ld.recoverSegment(s, next)
@@ -167,15 +141,14 @@ func (s *segment) sound(h *handles, last bool) (bool, error) {
 		(n < 2 || newestTime.relative > firstTime.relative && newestTime.timestamp > firstTime.timestamp), nil
 }
 
-// loadNewest reads the largest timestamp of a segment from its time index. It must not be used for the last segment,
-// whose time index may be incomplete.
+// loadNewest reads the largest timestamp of a segment from its time index. The time index of the last segment may be
+// incomplete, so loadTail must follow for it.
 func (s *segment) loadNewest(h *handles) error {
 	_, t, n, err := s.times.ends(h)
 	if n > 0 {
 		s.lastTime = t
 		s.maxTimestamp, s.maxOffset = t.timestamp, s.base+int64(t.relative)
 	}
-	s.close(h)
 	return err
 }
 
@@ -193,7 +166,7 @@ func (s *segment) loadTail(h *handles) (int64, error) {
 
 // recoverSegment reads a segment batch by batch. It checks magic, size and checksum of each batch, that offsets increase
 // and are below the next segment, and that leader epochs do not decrease. It truncates the segment at the first invalid
-// batch and builds the indexes again. cut reports whether it truncated the segment.
+// batch above the recovery point, and builds the indexes again. cut reports whether it truncated the segment.
 //
 // The checksum does not cover offset and leader epoch, so these need their own checks. Compaction creates gaps between
 // batches, so a gap is valid.
@@ -203,24 +176,69 @@ func (ld *loader) recoverSegment(s *segment, next int64) (cut bool, err error) {
 	if ld.scannedFrom < 0 {
 		ld.scannedFrom = s.base
 	}
-	for _, x := range s.indexes() {
-		if err := l.clearIndex(x); err != nil {
+	s.close(l.handles)
+	size := s.size.Load()
+	s = newSegment(l.dir, s.base, s.written).like(s)
+	ld.segments[len(ld.segments)-1] = s
+	valid, err := ld.indexBatches(s, next)
+	if err != nil && (!isUnreadable(err) || ld.end >= ld.checkpoint.recovery) {
+		return false, err
+	}
+	ld.result.ScannedBytes += valid
+	if err := s.finish(l.handles); err != nil {
+		return false, err
+	}
+	if ld.end < ld.checkpoint.recovery {
+		kept, ok, err := ld.salvage(s, next)
+		if err != nil {
 			return false, err
 		}
+		if ok {
+			valid = kept
+		}
 	}
-	s.setAborted(nil) // reloadProducers builds the list again
-	size := s.size.Load()
+	if z := ld.seals[s.base]; z != nil && z.End <= ld.end {
+		s.seal = z
+	}
+	if valid == size {
+		return false, nil
+	}
+	ld.result.CutBytes += size - valid
+	l.env.At("log.recovery.before-cut")
+	s.size.Store(valid)
+	if err := l.cutLog(s, valid); err != nil {
+		return false, err
+	}
+	l.env.At("log.recovery.cut")
+	return true, nil
+}
+
+// like copies what openSegment has found out about the .log file of another segment.
+func (s *segment) like(other *segment) *segment {
+	s.onDisk, s.created = true, other.created
+	s.size.Store(other.size.Load())
+	return s
+}
+
+// indexBatches builds the indexes of a segment from its valid batches at the beginning, and returns their size.
+func (ld *loader) indexBatches(s *segment, next int64) (valid int64, err error) {
+	l, size := ld.l, s.size.Load()
 	ld.end = s.base
+	for _, x := range s.indexes() {
+		if err := l.clearIndex(x); err != nil {
+			return 0, err
+		}
+	}
 	interval := l.config.Load().IndexIntervalBytes
 	file, err := l.handles.acquire(&s.log, false)
 	if err != nil {
-		return false, err
+		return 0, err
 	}
 	defer l.handles.release(&s.log)
-	valid, err := wholeBatches(file, size, func(b recordbatch.Batch, position int64) (bool, error) {
+	valid, err = wholeBatches(file, size, func(b recordbatch.Batch, position int64) (bool, error) {
 		n := len(ld.scanned)
 		if b.LeaderEpoch() < 0 || b.BaseOffset() < ld.end || b.NextOffset() > next || !s.fits(0, b.LastOffset()) ||
-			n > 0 && int32(ld.scanned[n-1].Epoch) > b.LeaderEpoch() {
+			n > 0 && int32(ld.scanned[n-1].Epoch) > b.LeaderEpoch() || ld.contradicts(b) {
 			return false, nil
 		}
 		if raised, err := ld.raisedByDamage(b, file, position+int64(len(b)), size); raised || err != nil {
@@ -230,24 +248,7 @@ func (ld *loader) recoverSegment(s *segment, next int64) (cut bool, err error) {
 		ld.end = b.NextOffset()
 		return true, s.note(l.handles, b, position, interval)
 	})
-	if err != nil {
-		return false, s.readError(err)
-	}
-	ld.result.ScannedBytes += valid
-	if err := s.finish(l.handles); err != nil {
-		return false, err
-	}
-	if valid == size {
-		return false, nil
-	}
-	ld.result.CutBytes += size - valid
-	l.env.At("log.recovery.before-cut")
-	s.size.Store(valid)
-	if err := cutFile(file, valid); err != nil {
-		return false, storage("truncate", s.path(kindLog), err)
-	}
-	l.env.At("log.recovery.cut")
-	return true, nil
+	return valid, s.readError(err)
 }
 
 // raisedByDamage reports whether damage has raised the offset or the leader epoch of b. Such a batch looks like the first

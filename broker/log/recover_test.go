@@ -223,6 +223,7 @@ func TestMissingIndexesAreRebuilt(t *testing.T) {
 func TestRecoveredEndBelowLogStart(t *testing.T) {
 	r := written(t)
 	r.write(dataDir+"/log-start-offset-checkpoint", "0\n1\nfoo 0 4\n")
+	r.must(r.disk.Remove(dataDir + "/.quorate_checksums")) // otherwise the new checkpoint counts as damaged
 	r.change(logFile(foo0, 2, ".log"), func(p []byte) []byte { return p[:10] })
 	r.start()
 	l, _ := r.load(foo0)

@@ -16,17 +16,46 @@ import (
 // reloadProducers restores the state that the producers had at the offset end. It uses the newest snapshot at or below
 // this offset, and the batches after the snapshot. It removes snapshots above the offset.
 //
-// It adds the aborted transactions to the indexes of the segments whose base offset is at least unindexed. These indexes
-// must be empty.
+// It builds the indexes of aborted transactions again in the segments whose base offset is at least unindexed.
+//
+// It is the last step of a load and of a truncation, so it also brings the damage and the checksums up to date.
 func (l *Log) reloadProducers(end, unindexed int64) error {
 	if err := l.dropSnapshots(end); err != nil {
 		return err
 	}
+	l.collectHoles()
+	if l.cutting {
+		l.cutting = false
+		if err := l.storeChecksums(storeAlways); err != nil {
+			return err
+		}
+	}
+	l.offsets.Lock()
+	l.offsets.frozen = l.offsets.unstable.before(l.offsets.high) + 1
+	l.offsets.Unlock()
+	err := l.retryingLocked(func() error { return l.restoreProducers(end, unindexed) })
+	l.offsets.Lock()
+	l.offsets.frozen = 0
+	l.offsets.Unlock()
+	if err != nil {
+		return err
+	}
+	l.damage.stale = true
+	return l.rebuildAborted()
+}
+
+// restoreProducers is one attempt of reloadProducers.
+func (l *Log) restoreProducers(end, unindexed int64) error {
 	snapshots, err := l.listSnapshots()
 	if err != nil {
 		return err
 	}
 	list := *l.segments.Load()
+	for _, s := range list {
+		if s.base >= unindexed {
+			s.setAborted(nil)
+		}
+	}
 	if err := l.producers.restore(l.env.FS, l.dir, snapshots, list[0].base, end); err != nil {
 		return err
 	}
@@ -56,16 +85,21 @@ func (p *producers) haveTransactions() bool {
 
 // resetUnstable sets the open transactions to those in the state of the producers.
 func (l *Log) resetUnstable() {
-	var open []transaction
-	for id, e := range l.producers.byID {
+	open := l.producers.openTransactions()
+	l.offsets.Lock()
+	defer l.offsets.Unlock()
+	l.offsets.unstable = unstable{open: open}
+}
+
+// openTransactions returns the open transactions in the order of their first records.
+func (p *producers) openTransactions() (open []transaction) {
+	for id, e := range p.byID {
 		if e.transaction != noOffset {
 			open = append(open, transaction{producerID: id, first: e.transaction, last: noOffset, sinceMs: e.lastMs})
 		}
 	}
 	slices.SortFunc(open, compareFirst)
-	l.offsets.Lock()
-	defer l.offsets.Unlock()
-	l.offsets.unstable = unstable{open: open}
+	return open
 }
 
 // dropSnapshots removes the snapshots of the producers' state above an offset.
@@ -87,38 +121,22 @@ func (l *Log) dropSnapshots(above int64) error {
 
 // replayProducers adds the batches between two offsets to the state of the producers. See [Log.reloadProducers].
 func (l *Log) replayProducers(from, end, unindexed int64) error {
-	nowMs := l.env.Now().UnixMilli()
-	list := *l.segments.Load()
-	for _, s := range list[max(0, segmentAt(list, from)):] {
-		if s.base >= end {
-			break
+	nowMs, start := l.env.Now().UnixMilli(), l.LogStartOffset()
+	err := l.eachBatch(Span{from, end}, func(damaged Span) error {
+		if damaged.End <= start {
+			l.producers.forgetTransactions()
+			l.resetUnstable()
+			return nil
 		}
-		f, ok, err := s.find(l.handles, from)
-		if err != nil {
-			return err
-		}
-		if !ok {
-			continue
-		}
-		err = s.scan(l.handles, f.position, func(b recordbatch.Batch, position int64) (bool, error) {
-			if b.NextOffset() > end {
-				return false, nil
-			}
-			if b.IsControl() {
-				whole, err := s.batchAt(l.handles, found{position: position, bytes: b.Size()})
-				if err != nil {
-					return false, err
-				}
-				b = whole
-			}
-			return true, l.track(b, s, s.base >= unindexed, nowMs)
-		})
-		if err != nil {
-			return err
-		}
+		l.producers.blind, l.damage.unsure = true, l.damage.unsure.hull(Span{damaged.Start, noNext})
+		return nil
+	}, func(b recordbatch.Batch, s *segment) (bool, error) {
+		return true, l.track(b, s, s.base >= unindexed, nowMs)
+	})
+	if err == nil {
+		l.producers.end = end
 	}
-	l.producers.end = end
-	return nil
+	return err
 }
 
 // listSnapshots returns the offsets of the producer snapshots on disk, ascending.

@@ -19,6 +19,7 @@ const deletedSuffix = ".deleted"
 //
 // Errors: OFFSET_OUT_OF_RANGE if the offset is above the high watermark.
 func (l *Log) AdvanceLogStart(offset int64) error {
+	defer l.announce()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {
@@ -38,7 +39,13 @@ func (l *Log) advance(offset int64) error {
 	if !moved {
 		return nil
 	}
-	return l.epochs.truncateFromStart(offset)
+	if err := l.storeChecksums(storeChanged); err != nil {
+		return err
+	}
+	if err := l.epochs.truncateFromStart(offset); err != nil {
+		return err
+	}
+	return l.afterStartMoved()
 }
 
 // ApplyRetention removes old segments, starting with the oldest, and returns how many. A segment is removed if it is
@@ -48,6 +55,7 @@ func (l *Log) advance(offset int64) error {
 // If all segments are removed, the log continues in a new one. The files of removed segments are deleted after
 // FileDeleteDelay.
 func (l *Log) ApplyRetention() (int, error) {
+	defer l.announce()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {
@@ -94,6 +102,9 @@ func retire(list []*segment, config *LogConfig, now time.Time, start, high, end 
 		}
 		surplus := config.RetentionBytesMax >= 0 && total-size >= config.RetentionBytesMax
 		if !below && !surplus && !s.expired(config, now) {
+			if len(s.holeList()) > 0 {
+				continue // the age of its lost records may be unknown too
+			}
 			break
 		}
 		total -= size
@@ -110,7 +121,7 @@ func (s *segment) expired(config *LogConfig, now time.Time) bool {
 		return false
 	}
 	newest := s.written
-	if ts, _ := s.newest(); ts != recordbatch.NoTimestamp && ts < newest.UnixMilli() {
+	if ts := s.newestWithHoles(); ts != recordbatch.NoTimestamp && ts < newest.UnixMilli() {
 		newest = time.UnixMilli(ts)
 	}
 	return now.Sub(newest) > config.RetentionAgeMax
@@ -125,8 +136,10 @@ func (l *Log) retireFirst(n int, due time.Time) error {
 		return err
 	}
 	l.cuts++
-	l.reads.Lock() // a read that has found one of the segments opens its files with their old names
+	l.reads.Lock()            // a read that has found one of the segments opens its files with their old names
+	list = *l.segments.Load() // advance may have examined a segment
 	l.setSegments(slices.Clone(list[n:]))
+	l.collectHoles()
 	l.reads.Unlock()
 	var paths []string
 	for _, s := range list[:n] {

@@ -27,11 +27,17 @@ type segment struct {
 	offsets offsetIndex
 	times   timeIndex
 	aborted abortedIndex
+	gaps    sparseIndex
 
 	// size is the number of bytes of whole batches. The file may contain incomplete bytes after them.
 	size atomic.Int64
 	// cuts counts the truncations of the file. A [Slice] uses it to detect a truncation after the slice was created.
-	cuts atomic.Int32
+	cuts *atomic.Int32
+	// end is the offset after the last batch or hole. No batch in the file may end after it.
+	end   atomic.Int64
+	holes atomic.Pointer[[]hole] // ascending, replaced with each change
+	// checked is set if gaps is complete: this release has written or examined all batches.
+	checked atomic.Bool
 
 	// The following fields may be used only while the log's writer lock is held.
 	created        time.Time
@@ -39,7 +45,13 @@ type segment struct {
 	firstTimestamp int64     // NoTimestamp if unknown
 	sinceIndex     int64     // bytes since the newest index entry
 	lastTime       timeEntry
-	onDisk         bool // the .log file exists
+	onDisk         bool   // the .log file exists
+	next           int64  // the offset after the newest batch that was noted
+	gapSum         uint32 // the CRC-32C of the entries of gaps
+	seal           *seal  // the last description in the checksums, or nil
+	replacing      bool   // compaction replaces the files, so the checksums must not describe them
+	wrongIndex     bool   // an index file was found to be damaged when the segment was loaded
+	mayEndEarly    bool   // see rules.mayEndEarly
 
 	mu sync.Mutex // protects the following fields
 	// maxTimestamp is the largest timestamp in the segment. The first batch with this timestamp ends at maxOffset.
@@ -65,7 +77,13 @@ func newSegment(dir string, base int64, created time.Time) *segment {
 		lastTime:       timeEntry{timestamp: recordbatch.NoTimestamp},
 		maxTimestamp:   recordbatch.NoTimestamp,
 		maxOffset:      base,
+		next:           base,
+		cuts:           new(atomic.Int32),
 	}
+	s.end.Store(base)
+	s.checked.Store(true)
+	s.gaps.file = cachedFile{seg: s, kind: kindGaps}
+	s.gaps.entryBytes = gapEntryBytes
 	s.log = cachedFile{seg: s, kind: kindLog}
 	s.offsets.file = cachedFile{seg: s, kind: kindOffsetIndex}
 	s.offsets.entryBytes = offsetEntryBytes
@@ -127,6 +145,9 @@ func (s *segment) publish(n int) { s.size.Add(int64(n)) }
 // note adds the batch at a position to the indexes and to the newest batches in memory. It uses only the header of the
 // batch. The indexes get a new entry only after interval bytes of records.
 func (s *segment) note(h *handles, b recordbatch.Batch, position int64, interval int32) error {
+	if err := s.noteOffsets(h, b); err != nil {
+		return err
+	}
 	s.noteTimestamp(b)
 	last := int32(b.LastOffset() - s.base)
 	if s.sinceIndex > int64(interval) {
@@ -228,7 +249,12 @@ func (s *segment) finish(h *handles) error {
 		}
 		h.release(&x.file)
 	}
-	return nil
+	return s.gaps.write(h)
+}
+
+// allIndexes returns the indexes and the list of gaps.
+func (s *segment) allIndexes() [3]*sparseIndex {
+	return [3]*sparseIndex{&s.offsets.sparseIndex, &s.times.sparseIndex, &s.gaps}
 }
 
 func (s *segment) indexes() [2]*sparseIndex {
@@ -258,6 +284,9 @@ func (s *segment) sync(h *handles, withIndexes bool) error {
 	if withIndexes {
 		files = append(files, &s.offsets.file, &s.times.file)
 	}
+	if withIndexes && s.gaps.entries() > 0 {
+		files = append(files, &s.gaps.file)
+	}
 	if len(s.abortedEntries()) > 0 {
 		files = append(files, &s.aborted.file)
 	}
@@ -282,6 +311,6 @@ func (s *segment) close(h *handles) {
 	}
 }
 
-func (s *segment) files() [4]*cachedFile {
-	return [4]*cachedFile{&s.log, &s.offsets.file, &s.times.file, &s.aborted.file}
+func (s *segment) files() [5]*cachedFile {
+	return [5]*cachedFile{&s.log, &s.offsets.file, &s.times.file, &s.aborted.file, &s.gaps.file}
 }

@@ -106,7 +106,7 @@ func (p *producers) unmarshal(b []byte) error {
 // that the state includes. If the newest snapshot already has this offset, save does nothing. The file is not synced:
 // after a crash, an incomplete snapshot has a wrong checksum, and the state is restored from the log.
 func (p *producers) save(f env.FS, dir string) error {
-	if p.snapshotEnd == p.end {
+	if p.snapshotEnd == p.end || p.blind {
 		return nil
 	}
 	path := segmentPath(dir, p.end, kindSnapshot)
@@ -129,14 +129,14 @@ func (p *producers) save(f env.FS, dir string) error {
 // offsets of all snapshots in ascending order. If a snapshot is invalid, restore removes it and tries the next older
 // one. If there is no valid snapshot, the state of the producers is empty.
 func (p *producers) restore(f env.FS, dir string, snapshots []int64, from, limit int64) error {
-	p.byID, p.verifying, p.end, p.snapshotEnd = nil, nil, from, -1
+	p.byID, p.verifying, p.end, p.snapshotEnd, p.blind = nil, nil, from, -1, false
 	for _, offset := range slices.Backward(snapshots) {
 		if offset > limit || offset < from {
 			continue
 		}
 		path := segmentPath(dir, offset, kindSnapshot)
 		data, err := env.ReadFile(f, path)
-		if err != nil {
+		if err != nil && !isUnreadable(err) {
 			return storage("read", path, err)
 		}
 		if err := p.unmarshal(data); err != nil {

@@ -2,6 +2,7 @@ package log
 
 import (
 	"io"
+	"slices"
 	"sort"
 	"sync"
 )
@@ -21,6 +22,8 @@ const (
 type sparseIndex struct {
 	file       cachedFile
 	entryBytes int
+	// held keeps all new entries in memory until write is called.
+	held bool
 
 	mu sync.RWMutex
 	// written is the number of entries in the file.
@@ -40,7 +43,7 @@ func (x *sparseIndex) entries() int {
 func (x *sparseIndex) add(h *handles, entry []byte) error {
 	x.mu.Lock()
 	x.tail = append(x.tail, entry...)
-	full := len(x.tail) >= indexTailEntries*x.entryBytes
+	full := !x.held && len(x.tail) >= indexTailEntries*x.entryBytes
 	x.mu.Unlock()
 	if full {
 		return x.write(h)
@@ -66,6 +69,44 @@ func (x *sparseIndex) write(h *handles) error {
 	x.written += len(x.tail) / x.entryBytes
 	x.tail = x.tail[:0]
 	return nil
+}
+
+// reset sets the number of entries in the file, and removes those in memory.
+func (x *sparseIndex) reset(written int) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.written, x.tail = written, nil
+}
+
+// indexState describes the entries of an index: the size of those in the file, and a copy of the others.
+type indexState struct {
+	bytes int64
+	tail  []byte
+}
+
+func (x *sparseIndex) state() indexState {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return indexState{int64(x.written) * int64(x.entryBytes), slices.Clone(x.tail)}
+}
+
+// between returns the entries from the number from up to the number to.
+func (x *sparseIndex) between(h *handles, from, to int) ([]byte, error) {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	p := make([]byte, max(0, min(to, x.written)-from)*x.entryBytes)
+	if len(p) > 0 {
+		file, err := h.acquire(&x.file, false)
+		if err != nil {
+			return nil, err
+		}
+		defer h.release(&x.file)
+		if err := readFull(file, p, int64(from)*int64(x.entryBytes)); err != nil {
+			return nil, storage("read", x.file.path(), err)
+		}
+	}
+	inTail := func(i int) int { return min(len(x.tail), max(0, i-x.written)*x.entryBytes) }
+	return append(p, x.tail[inTail(from):inTail(to)]...), nil
 }
 
 // keep truncates the index to its first n entries.

@@ -73,6 +73,10 @@ func (l *Log) Bounds() Bounds {
 	l.offsets.Lock()
 	defer l.offsets.Unlock()
 	o := &l.offsets
+	stable := o.unstable.before(o.high)
+	if o.frozen > 0 {
+		stable = min(o.high, o.frozen-1)
+	}
 	// Retention can remove the beginning of an open transaction.
-	return Bounds{Start: o.start, High: o.high, End: o.end, Stable: max(o.start, o.unstable.before(o.high))}
+	return Bounds{Start: o.start, High: o.high, End: o.end, Stable: max(o.start, stable)}
 }

@@ -14,6 +14,7 @@ import (
 // When TruncateTo returns, the truncation is synced. Otherwise, removed records could reappear after a crash and be
 // mixed with records of a newer leader epoch.
 func (l *Log) TruncateTo(offset int64) (end int64, err error) {
+	defer l.announce()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.truncate(offset)
@@ -42,6 +43,7 @@ func (l *Log) truncate(offset int64) (end int64, err error) {
 
 // TruncateFullyAndStartAt removes all records. Then log start, high watermark and log end are at the given offset.
 func (l *Log) TruncateFullyAndStartAt(offset int64) error {
+	defer l.announce()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usable(); err != nil {
@@ -53,6 +55,9 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 // cut removes the batch that contains an offset and everything after it. It returns the new log end.
 func (l *Log) cut(offset int64) (int64, error) {
 	l.env.At("log.truncate.begin")
+	if err := l.checkBeforeCut(offset); err != nil {
+		return 0, err
+	}
 	list := *l.segments.Load()
 	at := max(0, segmentAt(list, offset))
 	s := list[at]
@@ -69,6 +74,9 @@ func (l *Log) cut(offset int64) (int64, error) {
 	l.epochs.truncateFromEnd(end)
 	lowered := l.moveEnd(l.LogStartOffset(), end)
 	l.reads.Unlock()
+	if err := l.beforeCut(lowered); err != nil {
+		return 0, err
+	}
 	if err := l.dropSegments(list[at+1:]); err != nil {
 		return 0, err
 	}
@@ -97,6 +105,9 @@ func (l *Log) restartAt(offset int64) error {
 	l.epochs.truncateFromEnd(0)
 	lowered := l.moveEnd(offset, offset)
 	l.reads.Unlock()
+	if err := l.beforeCut(true); err != nil {
+		return err
+	}
 	if err := l.dropSnapshots(-1); err != nil { // first, because an old snapshot must not be used for the new segment
 		return err
 	}
@@ -176,6 +187,7 @@ func (s *segment) cut(h *handles, position, offset int64) error {
 		return storage("sync", s.path(kindLog), err)
 	}
 	s.size.Store(position)
+	s.cutChecks(position, offset)
 	if err := s.offsets.truncate(h, s.relative(offset)); err != nil {
 		return err
 	}

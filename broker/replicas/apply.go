@@ -260,6 +260,7 @@ func (rs *Manager) configOf(im *image.Image, topic string) log.LogConfig {
 	if err != nil {
 		rs.log.Error("unreadable topic setting", "topic", topic, "error", err)
 	}
+	c.KeepDamagedEnd = im.Feature(image.FeatureMetadataVersion) >= image.DurabilityMetadataVersion
 	return c
 }
 

@@ -112,6 +112,9 @@ func Exists(f FS, name string) (bool, error) {
 type osFS struct{}
 
 func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+	if flag&Uncached != 0 {
+		return openUncached(name)
+	}
 	f, err := os.OpenFile(name, flag, perm)
 	if err != nil {
 		return nil, err // avoid an interface with a nil pointer

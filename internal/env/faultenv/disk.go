@@ -159,7 +159,7 @@ func (d *Disk) OpenFile(name string, flag int, _ fs.FileMode) (env.File, error) 
 		return nil, pathError("open", name, err)
 	}
 	d.open++
-	return &file{disk: d, node: n, name: name, life: d.life, append: flag&os.O_APPEND != 0}, nil
+	return &file{disk: d, node: n, name: name, life: d.life, append: flag&os.O_APPEND != 0, direct: flag&env.Uncached != 0}, nil
 }
 
 func (d *Disk) openLocked(name string, flag int) (*inode, error) {

@@ -15,6 +15,7 @@ type file struct {
 	life   int
 	at     int64
 	append bool // each write goes to the end of the file
+	direct bool // reads bypass the page cache
 	closed bool
 }
 
@@ -40,7 +41,17 @@ func (f *file) ReadAt(p []byte, off int64) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return f.node.readAt(p, off)
+	return f.readAt(p, off)
+}
+
+func (f *file) readAt(p []byte, off int64) (int, error) {
+	n, err := f.node.readAt(p, off)
+	for page, onDisk := range f.node.stale {
+		if at := page*pageBytes - off; f.direct && at < int64(n) && at+int64(len(onDisk)) > 0 {
+			copy(p[max(0, at):n], onDisk[max(0, -at):])
+		}
+	}
+	return n, err
 }
 
 func (n *inode) readAt(p []byte, off int64) (int, error) {
@@ -63,7 +74,7 @@ func (f *file) Read(p []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	n, err := f.node.readAt(p, f.at)
+	n, err := f.readAt(p, f.at)
 	f.at += int64(n)
 	if n > 0 {
 		err = nil

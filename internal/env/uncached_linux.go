@@ -1,0 +1,5 @@
+package env
+
+import "syscall"
+
+const directFlag = syscall.O_DIRECT

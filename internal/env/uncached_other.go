@@ -1,0 +1,5 @@
+//go:build !linux
+
+package env
+
+const directFlag = 0

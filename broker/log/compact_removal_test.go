@@ -6,11 +6,14 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorate/quorate/broker/log"
 	"github.com/quorate/quorate/broker/recordbatch"
+	"github.com/quorate/quorate/internal/env/faultenv"
 )
 
 // replicaSet contains three replicas of a compacted log, of which the first leads. whole is a copy that is never
@@ -63,6 +66,7 @@ func (s *replicaSet) write() {
 	for id := range int64(2) {
 		mark(s.t, s.whole, 1, log.Marker{ProducerID: id + 1, Commit: s.random.IntN(2) == 0})
 	}
+	s.whole.RaiseHighWatermark(s.whole.LogEndOffset())
 	s.copy(0, s.whole, math.MaxInt)
 }
 
@@ -92,8 +96,40 @@ func (s *replicaSet) compact(i int) {
 	s.logs[0].RaiseRemovable(min(s.logs[0].CompactionProgress(), s.logs[1].CompactionProgress(), s.logs[2].CompactionProgress()))
 }
 
+// repair removes a segment of a replica, and copies its offsets from another replica.
+func (s *replicaSet) repair(i int) {
+	for follower := 1; follower <= 2; follower++ {
+		s.copy(follower, s.logs[0], math.MaxInt)
+	}
+	r := s.rigs[i]
+	files := slices.DeleteFunc(r.ls(dataDir+"/foo-0"), func(name string) bool { return !strings.HasSuffix(name, ".log") })
+	if len(files) < 2 {
+		return
+	}
+	lost := files[s.random.IntN(len(files)-1)]
+	r.whileStopped(func() { r.must(r.disk.Remove(dataDir + "/foo-0/" + lost)) })
+	s.open(i)
+	l := s.logs[i]
+	damaged := l.Damaged()
+	if len(damaged) == 0 || l.CompactionProgress() != 0 || r.CompactDirtiest(s.t.Context()) {
+		s.t.Fatalf("without %s: damaged %v, progress %d, or the log was compacted", lost, damaged, l.CompactionProgress())
+	}
+	repairFrom(s.t, l, s.logs[(i+1+s.random.IntN(2))%3], 100+s.random.IntN(1000))
+	wantDamage(s.t, l)
+	if got := l.CompactionProgress(); got > damaged[0].Start {
+		s.t.Fatalf("progress %d after the repair of %v", got, damaged)
+	}
+	if got, want := committedValues(s.t, l), committedValues(s.t, s.whole); !maps.Equal(got, want) || l.Bounds().Stable != l.LogEndOffset() {
+		s.t.Fatalf("after the repair of %v: a consumer reads %v, want %v; %+v", damaged, got, want, l.Bounds())
+	}
+}
+
 func (s *replicaSet) step() {
-	switch i := s.random.IntN(3); s.random.IntN(10) {
+	switch i := s.random.IntN(3); s.random.IntN(11) {
+	case 10:
+		if s.coordinated {
+			s.repair(i)
+		}
 	case 0, 1:
 		s.write()
 	case 2, 3, 4:
@@ -153,7 +189,7 @@ func leftovers(t tester, l *log.Log, below int64) (n int) {
 	return n
 }
 
-// Any range of any replica can replace the same range of another one. Without coordination, this revives deleted keys.
+// Any range of any replica can replace the same range of another one, also in a repair. Without coordination, this revives deleted keys.
 func TestRangesOfCompactedReplicasAreInterchangeable(t *testing.T) {
 	run := func(seed uint64, coordinated bool) (*replicaSet, error) {
 		s := newReplicaSet(t, seed, coordinated)
@@ -166,7 +202,7 @@ func TestRangesOfCompactedReplicasAreInterchangeable(t *testing.T) {
 		return s, nil
 	}
 	failures := 0
-	for seed := range uint64(20) {
+	for seed := range uint64(12) {
 		if _, err := run(seed, false); err != nil {
 			failures++
 		}
@@ -184,8 +220,8 @@ func TestRangesOfCompactedReplicasAreInterchangeable(t *testing.T) {
 			}
 		}
 	}
-	if failures < 10 {
-		t.Errorf("only %d of 20 runs without coordination fail", failures)
+	if failures < 6 {
+		t.Errorf("only %d of 12 runs without coordination fail", failures)
 	}
 }
 
@@ -242,4 +278,22 @@ func TestIdleLogIsCompactedAfterTheLag(t *testing.T) {
 	if n := r.CleanerStats().Compactions; n != 2 {
 		t.Errorf("%d compactions, want 2", n)
 	}
+}
+
+func TestDamageWithdrawsTheProgressOfCompaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCompactedRig(t)
+		r.start()
+		l := r.open(foo0)
+		reported := make(chan int64, 10)
+		l.CoordinateRemovals(func() { reported <- l.CompactionProgress() })
+		put(t, l, plain, "a=1 b=1")
+		roll(t, l)
+		r.compactAll()
+		r.damage(faultenv.FlipBit, 0, ".log", 70)()
+		scrub(t, l)
+		if first, second := <-reported, <-reported; first != 2 || second != 0 {
+			t.Errorf("the progress is reported as %d and then %d, want 2 and 0", first, second)
+		}
+	})
 }

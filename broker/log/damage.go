@@ -194,6 +194,9 @@ func (m *Manager) damageChanged(l *Log, damaged []Span) {
 	} else {
 		m.logger.Warn("log is damaged", "log", l.name.String(), "ranges", len(damaged), "err", l.errDamaged(damaged[0].Start))
 	}
+	if l.isCoordinated() {
+		m.syncs.notify(l.notifyProgress) // the caller may be a fetch, for which the function waits
+	}
 	if m.config.OnDamage != nil {
 		m.config.OnDamage(l)
 	}

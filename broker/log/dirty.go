@@ -80,10 +80,14 @@ func (l *Log) dirt(now time.Time) (dirt, error) {
 	return d, l.check(err)
 }
 
-// removalIsDue reports whether the log must be compacted only to remove tombstones or markers. from and limit are the
-// range of its new records. A log that still grows removes them in its next regular pass, which saves reading it twice.
+// removalIsDue reports whether the log must be compacted because of tombstones or markers. from and limit are the range
+// of its new records. A log that still grows removes them in its next regular pass, which saves reading it twice.
 func (l *Log) removalIsDue(now time.Time, from, limit int64) bool {
-	kept := l.removal().kept
+	r := l.removal()
+	if l.isCoordinated() && r.settled < r.removable && r.removable <= limit {
+		return true // a new or repaired log; the other replicas already remove what it may still need
+	}
+	kept := r.kept
 	if !kept.isExpired(now) || kept.next > min(l.removalLimit(), limit) || kept.next <= l.LogStartOffset() {
 		return false
 	}

@@ -29,17 +29,19 @@ func (l *Log) OnSynced(f func()) {
 }
 
 // AwaitingSync returns the log end, and how many offsets before it must not be acknowledged yet. These are all unsynced
-// offsets if there are at least FlushMessages of them, otherwise none. If offsets wait, their sync is in progress.
+// offsets if there are at least FlushMessages of them, otherwise none. If offsets wait, the function of
+// [Log.OnSynced] is called after their sync.
 func (l *Log) AwaitingSync() (end, waiting int64) {
 	synced, end := l.syncedAndEnd()
 	if !l.config.Load().syncIsDue(end - synced) {
 		return end, 0
 	}
-	l.scheduleFlush()
+	l.host.syncSoon(l)
 	return end, end - synced
 }
 
-// FlushSoon starts a sync of the whole log in the background. It reports whether there are unsynced records.
+// FlushSoon starts a sync of the whole log in the background. It reports whether there are unsynced records. If so,
+// the function of [Log.OnSynced] is called after their sync.
 func (l *Log) FlushSoon() bool {
 	synced, end := l.syncedAndEnd()
 	if synced >= end {
@@ -48,7 +50,7 @@ func (l *Log) FlushSoon() bool {
 	l.policy.mu.Lock()
 	l.policy.wanted = max(l.policy.wanted, end)
 	l.policy.mu.Unlock()
-	l.scheduleFlush()
+	l.host.syncSoon(l)
 	return true
 }
 
@@ -154,6 +156,15 @@ func (q *syncQueue) next() *Log {
 	l := q.waiting[0]
 	q.waiting[0], q.waiting = nil, q.waiting[1:]
 	return l
+}
+
+// notify calls a function in the background, unless the queue is stopped.
+func (q *syncQueue) notify(f func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.stopped {
+		q.workers.Go(f)
+	}
 }
 
 // stop waits for the syncs in progress. No other sync starts afterwards.

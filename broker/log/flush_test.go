@@ -37,10 +37,12 @@ func lostByPowerLoss(t *testing.T, seed uint64, flushMessages int64) (lost int64
 		if acked != l.LogEndOffset() {
 			t.Fatalf("seed %d: %d of %d records are acknowledged", seed, acked, l.LogEndOffset())
 		}
-		r.disk.Crash(random)
+		r.disk.PowerOff(random)
 		r.boot("boot-2")
 		r.start()
 		l, recovered := r.load(foo0)
+		scrub(t, l)
+		wantDamage(t, l)
 		if lost = acked - l.LogEndOffset(); flushMessages == 1 && recovered.IndexRebuilt {
 			t.Errorf("seed %d: an index below the recovery point was not synced", seed)
 		}

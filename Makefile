@@ -20,7 +20,7 @@ WORLDS ?=
 BUG    ?=
 
 .DEFAULT_GOAL := help
-.PHONY: help build test-short test-unit test-process test-clients screenshots test lint proto proto-check compat upgrade rewrite bench acceptance chaos sim sim-bugs model counts fuzz clean
+.PHONY: help build test-short test-unit test-process test-clients screenshots test lint proto proto-check compat upgrade rewrite bench acceptance chaos sim sim-bugs patterns model counts fuzz clean
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -83,6 +83,9 @@ sim: ## simulate clusters in virtual time with random faults: ROUNDS=1000 SEED=
 
 sim-bugs: ## plant known bugs and measure how many rounds the simulation needs to find them; BUG= selects by name
 	@BUGS='$(BUG)' .ci/sim 0
+
+patterns: ## damage 4 segments on 3 replicas in all 4,096 ways, and check each result
+	PATTERNS=all go test ./cmd/quorate -run TestPatternsOfDamage -v -count 1 -timeout 30m
 
 model: ## search small simulated clusters for broken guarantees, about 10 minutes and 4 GB: STATES=20000000 WORLDS=
 	MODEL_STATES='$(STATES)' MODEL_WORLDS='$(WORLDS)' go test ./test/model -run 'TestWorlds|TestPlantedBugs' -v -count 1 -timeout 4h

@@ -58,7 +58,7 @@ type stages struct {
 	groups   *stage // the coordinators of groups
 	clients  *stage // the client listeners
 	metadata *stage // metadata follower, replicas, writes of the applied position
-	work     *stage // lag checks, deletion reports, producer ids
+	work     *stage // lag checks, deletion reports, repairs, producer ids
 	fetches  *stage // replica fetches as leader and follower; the GRPC listener
 	alter    *stage
 	logs     *stage
@@ -147,6 +147,8 @@ func (b *Broker) serve(s *stages, ls listeners) {
 	b.serving.Store(true)
 	s.work.run(func(ctx context.Context) {
 		if b.awaitRoom(ctx) {
+			s.work.run(func(ctx context.Context) { b.replicas.Repair(ctx, b.grpc.broker) })
+			b.replicas.AwaitDamageReport(ctx)
 			s.fetches.run(b.replicas.Fetch)
 			b.lifecycle.Serving()
 		}

@@ -29,6 +29,7 @@ func newPartitionCollector(rs *Manager, fetches *replica.Manager) *partitionColl
 	add("partitions_under_replicated", "Partitions led here whose ISR lacks a replica.", func(c counts, _ replica.Counts) int64 { return int64(c.underReplicated) })
 	add("partitions_under_min_isr", "Partitions led here whose ISR is below min.insync.replicas.", func(c counts, _ replica.Counts) int64 { return int64(c.underMinISR) })
 	add("partitions_offline", "Partitions whose log could not be opened here.", func(c counts, _ replica.Counts) int64 { return int64(c.offline) })
+	add("partitions_damaged", "Partitions whose log here has offsets that cannot be read.", func(counts, replica.Counts) int64 { return int64(len(rs.damagedReplicas())) })
 	add("transaction_age_max_seconds", "Age of the oldest open transaction in partitions led here.", func(c counts, _ replica.Counts) int64 { return int64(c.transactionAge.Seconds()) })
 	add("compaction_waiting_partitions", "Partitions led here that keep expired tombstones or markers for a replica outside the ISR.", func(c counts, _ replica.Counts) int64 { return int64(c.removalsWaiting) })
 	add("fetches_delayed", "Followed partitions whose fetch failed and will be tried again.", func(_ counts, f replica.Counts) int64 { return int64(f.Delayed) })

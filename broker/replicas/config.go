@@ -9,6 +9,7 @@ import (
 	"github.com/quorate/quorate/alterpartition"
 	"github.com/quorate/quorate/broker/log"
 	"github.com/quorate/quorate/broker/metadata"
+	"github.com/quorate/quorate/broker/replica"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security/certs"
@@ -66,6 +67,7 @@ func New(cfg Config) (*Manager, error) {
 		self: cfg.ID, base: cfg.Log, settings: cfg.Settings, at: cfg.Env.At, kept: cfg.Position, applied: cfg.Applied,
 		used: newUsedLogs(cfg.Env, cfg.LogDir, cfg.DirectoryID, cfg.Logger), registeredIn: cfg.RegisteredIn, reportLost: cfg.ReportLost,
 		metrics: newMetrics(), log: cfg.Logger, deletions: newDeletions(), fail: cfg.Fail,
+		damaged: newDamagedLogs(), dialer: replica.GRPC(cfg.Env.Network, cfg.TLS),
 		hosted: make(map[image.PartitionID]*Replica), offline: make(map[image.PartitionID]error),
 	}
 	rs.reportUnsynced = cfg.ReportUnsynced
@@ -73,7 +75,7 @@ func New(cfg Config) (*Manager, error) {
 	logs := cfg.Logs
 	logs.Dir, logs.Log, logs.StrayDelay = cfg.LogDir, cfg.Log, cfg.StrayDelay
 	logs.OnFailure = func(name log.Name, err error) { cfg.Fail("log "+name.String(), err) }
-	logs.OnRemoved = rs.removed
+	logs.OnRemoved, logs.OnDamage = rs.removed, rs.damaged.changed
 	var err error
 	if rs.logManager, err = log.NewManager(cfg.Env, cfg.Logger, logs); err != nil {
 		return nil, err

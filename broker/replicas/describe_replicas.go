@@ -3,6 +3,10 @@ package replicas
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"google.golang.org/grpc/codes"
@@ -24,8 +28,8 @@ type replicaStatus struct {
 }
 
 // DescribeReplicas returns the state of this broker's replicas of the requested partitions. If the request has the flag
-// failing, it returns instead the replicas that fail to copy their leader's records. If a partition has no open log,
-// its result contains an error. Requests for more than 1000 partitions are refused.
+// failing, it returns instead the replicas that cannot be read, or fail to copy their leader's records. If a partition
+// has no open log, its result contains an error. Requests for more than 1000 partitions are refused.
 func (s replicaStatus) DescribeReplicas(_ context.Context, r *brokerpb.DescribeReplicasRequest) (*brokerpb.DescribeReplicasResponse, error) {
 	if n := len(r.GetPartitions()); n > describeReplicasMax {
 		return nil, refusedRequest("%d partitions were requested, the limit is %d: split the request", n, describeReplicasMax)
@@ -35,7 +39,8 @@ func (s replicaStatus) DescribeReplicas(_ context.Context, r *brokerpb.DescribeR
 		BrokerId: int32(rs.self), BrokerEpoch: int64(rs.deps.epoch()), MetadataOffset: int64(rs.applied.Image().Offset()),
 	}
 	if r.GetFailing() {
-		a.Replicas = rs.failing(describeReplicasMax)
+		a.Replicas = rs.unreadable(describeReplicasMax)
+		a.Replicas = append(a.Replicas, rs.failing(describeReplicasMax-len(a.Replicas))...)
 		return a, nil
 	}
 	for _, p := range r.GetPartitions() {
@@ -75,17 +80,49 @@ func refusedRequest(format string, args ...any) error {
 // describe returns the state of this broker's replica of a partition.
 func (rs *Manager) describe(id image.PartitionID) *brokerpb.HeldReplica {
 	h := &brokerpb.HeldReplica{TopicId: id.Topic.Bytes(), Partition: id.Partition}
-	r, err := rs.Get(id)
-	switch {
-	case errors.Is(err, kerr.KafkaStorageError):
-		h.Error = controllerpb.NewError(controllerpb.ErrorCode_ERROR_CODE_KAFKA_STORAGE_ERROR, "%v", err)
-	case err != nil:
-		h.Error = controllerpb.NewError(controllerpb.ErrorCode_ERROR_CODE_NOT_LEADER_OR_FOLLOWER,
-			"broker %v has not opened this log: the partition is not assigned to it, or the broker has not applied the assignment yet", rs.self)
-	default:
+	var r *Replica
+	if r, h.Error = rs.open(id); r != nil {
 		r.describe(h)
 	}
 	return h
+}
+
+// open is like [Manager.Get], with an error for a gRPC response.
+func (rs *Manager) open(id image.PartitionID) (*Replica, *controllerpb.Error) {
+	r, err := rs.Get(id)
+	switch {
+	case errors.Is(err, kerr.KafkaStorageError):
+		return nil, controllerpb.NewError(controllerpb.ErrorCode_ERROR_CODE_KAFKA_STORAGE_ERROR, "%v", err)
+	case err != nil:
+		return nil, controllerpb.NewError(controllerpb.ErrorCode_ERROR_CODE_NOT_LEADER_OR_FOLLOWER,
+			"broker %v has not opened this log: the partition is not assigned to it, or the broker has not applied the assignment yet", rs.self)
+	}
+	return r, nil
+}
+
+// unreadable returns the replicas whose logs cannot be opened, or have damage that the metadata does not show, at most
+// max of them.
+func (rs *Manager) unreadable(max int) (out []*brokerpb.HeldReplica) {
+	im := rs.applied.Image()
+	reasons := make(map[image.PartitionID]string)
+	for _, r := range rs.damagedReplicas() {
+		if _, shown := im.Damage(r.id, rs.self); !shown {
+			reasons[r.id] = r.damage().String()
+		}
+	}
+	rs.mu.RLock()
+	for id, err := range rs.offline {
+		reasons[id] = fmt.Sprintf("broker %v cannot open the log: %v", rs.self, err)
+	}
+	rs.mu.RUnlock()
+	for _, id := range slices.SortedFunc(maps.Keys(reasons), image.PartitionID.Compare) {
+		if topic, ok := im.TopicByID(id.Topic); ok && len(out) < max {
+			h := rs.describe(id)
+			h.LogFailure = &brokerpb.LogFailure{TopicName: topic.Name(), Reason: strings.ToValidUTF8(reasons[id], "?")}
+			out = append(out, h)
+		}
+	}
+	return out
 }
 
 // Size implements [kafka.Partition].

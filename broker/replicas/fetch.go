@@ -137,10 +137,11 @@ func (fl followedLog) AdvanceLogStart(offset int64) error {
 	return fl.change(func(l *log.Log) error { return l.AdvanceLogStart(offset) })
 }
 
-// RegisterServices adds the services for replica fetches and replica states to a gRPC server.
+// RegisterServices adds the services for replica fetches, replica states and repairs to a gRPC server.
 func (rs *Manager) RegisterServices(r grpc.ServiceRegistrar) {
 	brokerpb.RegisterReplicaApiServer(r, rs.fetcher.server)
 	brokerpb.RegisterReplicaStatusApiServer(r, replicaStatus{rs: rs})
+	brokerpb.RegisterRepairApiServer(r, repairServer{rs: rs, verifying: make(chan struct{}, 1)})
 }
 
 // Fetch copies the records of the followed partitions from their leaders until ctx ends.

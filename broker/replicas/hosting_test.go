@@ -61,7 +61,7 @@ func newHostingIn(t *testing.T, e *env.Env, dir string) *hosting {
 	logger := slog.New(slog.DiscardHandler)
 	h.Manager = &Manager{
 		self: 1, base: log.DefaultLogConfig(), kept: metadata.NewAppliedPosition(e, dir, logger), used: newUsedLogs(e, dir, image.UUID{7}, logger), applied: metadata.NewCell(),
-		metrics: newMetrics(), log: logger, deletions: newDeletions(), fetches: h.fetched, at: e.At,
+		metrics: newMetrics(), log: logger, deletions: newDeletions(), damaged: newDamagedLogs(), fetches: h.fetched, at: e.At,
 		fail:   func(what string, err error) { h.failures = append(h.failures, what+": "+err.Error()) },
 		hosted: make(map[image.PartitionID]*Replica), offline: make(map[image.PartitionID]error),
 	}

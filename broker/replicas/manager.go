@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/broker/log"
 	"github.com/quorate/quorate/broker/metadata"
 	"github.com/quorate/quorate/broker/partition"
+	"github.com/quorate/quorate/broker/replica"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/settings"
@@ -55,6 +56,9 @@ type Manager struct {
 	// deletions contains the errors of failed removals of deleted topics.
 	deletions *deletions
 	heldNow   heldNow
+	damaged   *damagedLogs
+	// dialer opens the connections for repairs.
+	dialer replica.Dialer
 
 	mu     sync.RWMutex
 	hosted map[image.PartitionID]*Replica

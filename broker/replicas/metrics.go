@@ -8,6 +8,7 @@ type metrics struct {
 	failed                              *prometheus.CounterVec
 	isrShrinks, isrExpands, isrFailures prometheus.Counter
 	committedRemoved                    prometheus.Counter
+	repairedBytes, skippedOffsets       prometheus.Counter
 	logStrays                           prometheus.Gauge
 	deletionsPending, deletionsFailed   prometheus.Gauge
 }
@@ -29,6 +30,8 @@ func newMetrics() *metrics {
 		isrExpands:       counter("quorate_broker_isr_expands_total", "ISR expands that the controller accepted."),
 		isrFailures:      counter("quorate_broker_isr_update_failures_total", "ISR changes that the controller did not accept."),
 		committedRemoved: counter("quorate_broker_committed_truncations_total", "Truncations of a follower's log below its high watermark."),
+		repairedBytes:    counter("quorate_broker_repaired_bytes_total", "Bytes copied from other replicas to replace damaged offsets."),
+		skippedOffsets:   counter("quorate_broker_skipped_offsets_total", "Lost offsets that this broker has given up as the leader."),
 		logStrays:        gauge("quorate_broker_stray_logs", "Directories renamed because their topic is not in the metadata."),
 		deletionsPending: gauge("quorate_broker_deletions_pending", "Deleted topics of which this broker still has data."),
 		deletionsFailed:  gauge("quorate_broker_deletions_failed", "Deleted topics whose data could not be removed."),
@@ -38,5 +41,6 @@ func newMetrics() *metrics {
 func (m *metrics) collectors() []prometheus.Collector {
 	return []prometheus.Collector{
 		m.acted, m.failed, m.isrShrinks, m.isrExpands, m.isrFailures, m.committedRemoved, m.logStrays, m.deletionsPending, m.deletionsFailed,
+		m.repairedBytes, m.skippedOffsets,
 	}
 }

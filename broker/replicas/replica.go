@@ -36,6 +36,10 @@ type Replica struct {
 	removal partition.Removal
 	// removalWarned is set while the log has a warning about tombstones that wait for an absent replica.
 	removalWarned atomic.Bool
+
+	// lost contains the damaged offsets that no other replica had in the last round of the repair. found contains the
+	// damage that was found while the log is verified, and is nil otherwise.
+	lost, found atomic.Pointer[image.OffsetRanges]
 }
 
 // deps contains the values and functions that all replicas share. The functions may be called from any goroutine and

@@ -62,6 +62,9 @@ func (r *Replica) Read(q kafka.ReadRequest) (kafka.ReadResult, error) {
 		}
 		result.Records = records
 	}
+	if err != nil {
+		err = r.explainDamage(q.Offset, err)
+	}
 	return result, err
 }
 

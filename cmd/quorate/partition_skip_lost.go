@@ -3,11 +3,15 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cmd/quorate/inspect"
 	"github.com/quorate/quorate/cmd/quorate/node"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/env"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
@@ -59,7 +63,45 @@ func (a *app) skipLost(ctx context.Context, change *changeFlags, names []partiti
 			fields: append(key, field{"offsets", rangesJSON(offsetsOf(r.GetOffsets()))}),
 		})
 	}
-	return a.finish(ch, change.dryRun, a.waitForBrokers(ctx, c, change, resp, ch.anySucceeded()))
+	var waited error
+	if change.waits() && ch.anySucceeded() {
+		waited = awaitSkipped(ctx, c, names, resp)
+	}
+	return a.finish(ch, change.dryRun, waited)
+}
+
+// awaitSkipped waits until no unfenced broker reports the skipped offsets as damaged any more.
+func awaitSkipped(ctx context.Context, c *client.Client, names []partitionName, resp *controllerpb.SkipLostOffsetsResponse) error {
+	skipped := map[partitionName]image.OffsetRanges{}
+	request := &controllerpb.DescribeTopicsRequest{Unhealthy: true}
+	for i, p := range names {
+		skipped[p], request.Names = offsetsOf(resp.GetResults()[i].GetOffsets()), append(request.Names, p.topic)
+	}
+	for pending := "the state of the replicas is unknown"; ; {
+		if topics, err := inspect.ReadTopics(ctx, inspect.Current(c), request); err == nil {
+			if pending = pendingSkip(topics.Topics, skipped, resp.GetUnfencedBrokers()); pending == "" {
+				return nil
+			}
+		}
+		if !env.Sleep(ctx, waitRecheck) {
+			return unavailable(controllerpb.ErrorCode_ERROR_CODE_REQUEST_TIMED_OUT, "committed at offset %d; %s", resp.GetMetadataOffset(), pending)
+		}
+	}
+}
+
+// pendingSkip names a replica on one of the brokers that still has skipped offsets as damage. It returns "" if there is none.
+func pendingSkip(topics []*controllerpb.TopicDescription, skipped map[partitionName]image.OffsetRanges, brokers []int32) string {
+	for _, t := range topics {
+		for _, p := range t.GetPartitions() {
+			name := partitionName{t.GetName(), p.GetState().GetPartition()}
+			for _, d := range p.GetDamage() {
+				if left := skipped[name].Intersect(offsetsOf(d.GetDamaged())); len(left) > 0 && slices.Contains(brokers, d.GetBrokerId()) {
+					return fmt.Sprintf("broker %d has not skipped offsets %v of %v yet", d.GetBrokerId(), left, name)
+				}
+			}
+		}
+	}
+	return ""
 }
 
 // offsetsOf returns the offsets in the ranges of a response, whatever their order.

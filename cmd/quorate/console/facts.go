@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/cmd/quorate/inspect"
+	brokerpb "github.com/quorate/quorate/proto/broker/v1"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -38,6 +39,7 @@ type facts struct {
 	lineage    int32
 	maps       *topicMaps
 	nodes      []*controllerpb.NodeStatusResponse
+	failing    []*brokerpb.DescribeReplicasResponse
 	nodesAt    time.Time
 	// heartbeats contains the time of each broker's last heartbeat. If a broker is fenced, outages keeps this time. The
 	// metadata log does not contain it.
@@ -85,9 +87,11 @@ func (c *Console) read(ctx context.Context, f facts) *facts {
 	}
 	if f.nodes == nil || f.at.Sub(f.nodesAt) >= nodesMin {
 		f.nodes, f.nodesAt = inspect.ReadNodes(ctx, c.client, answers, brokers), f.at
+		f.failing = inspect.ReadFailing(ctx, c.client, brokers)
 	}
 	f.observe(brokers)
 	f.status, f.problem = inspect.NewStatus(quorum, brokers, f.topics.Topics, moving, f.nodes), ""
+	f.status.AddFailing(f.failing)
 	return &f
 }
 

@@ -73,10 +73,12 @@ func ReadStatus(ctx context.Context, c *client.Client, quorum Quorum, answers []
 	if err != nil {
 		return nil, err
 	}
-	failing := make(chan []*brokerpb.DescribeReplicasResponse, 1)
-	go func() { failing <- ReadFailing(ctx, c, brokers) }() // a silent broker delays both reads only once
+	var failing []*brokerpb.DescribeReplicasResponse
+	var wg sync.WaitGroup
+	wg.Go(func() { failing = ReadFailing(ctx, c, brokers) }) // a silent broker delays both reads only once
 	s := NewStatus(quorum, brokers, unhealthy.Topics, moving, ReadNodes(ctx, c, answers, brokers))
-	s.AddFailing(<-failing)
+	wg.Wait()
+	s.AddFailing(failing)
 	return s, nil
 }
 

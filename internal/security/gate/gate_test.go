@@ -143,8 +143,8 @@ func TestRolesDoNotContainEachOther(t *testing.T) {
 			allowed string
 		}{
 			"controller": {s.as(certstest.Controller(0)), "ControllerApi ProcessApi" + reads},
-			"broker":     {s.as(certstest.Broker(0)), "BrokerApi MetadataStream ReplicaApi TransactionApi CreateTopics" + reads},
-			"super user": {s.as(certs.Request{Name: "admin"}), "OperatorApi" + reads},
+			"broker":     {s.as(certstest.Broker(0)), "BrokerApi MetadataStream ReplicaApi TransactionApi CreateTopics ReadCopy" + reads},
+			"super user": {s.as(certs.Request{Name: "admin"}), "OperatorApi VerifyReplicas" + reads},
 			"controller with the subject of a super user": {s.as(certs.Request{Name: "admin", Node: security.Node{Controller: true}}), "ControllerApi ProcessApi" + reads},
 			"user without rights": {s.as(certs.Request{Name: "eve"}), // these methods check each item
 				"CreateTopics DeleteTopics CreatePartitions AlterConfigs DescribeTopics DescribeConfigs ListReassignments ListDeletions"},

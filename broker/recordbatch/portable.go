@@ -65,9 +65,6 @@ func checkSnappy(p []byte) error {
 	if !isXerial(p) {
 		return checkSnappyBlock(p)
 	}
-	if version := int32(binary.BigEndian.Uint32(p[len(xerialHeader):])); version < 1 {
-		return fmt.Errorf("the header of snappy-java has version %d, the lowest is 1", version)
-	}
 	for c := (cursor{p: p[xerialHeaderBytes:]}); len(c.p) >= 4; {
 		if err := checkSnappyBlock(c.take(int(binary.BigEndian.Uint32(c.take(4))))); err != nil {
 			return err

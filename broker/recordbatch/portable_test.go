@@ -32,10 +32,6 @@ func usual(codec recordbatch.Codec) func([]byte) []byte {
 	return func(p []byte) []byte { return logtest.Compress(codec, p) }
 }
 
-func changed(compress func([]byte) []byte, at int, to byte) func([]byte) []byte {
-	return func(p []byte) []byte { out := compress(p); out[at] = to; return out }
-}
-
 // lz4Frame returns a frame without checksums. Each block begins with its size.
 func lz4Frame(blocks ...[]byte) []byte {
 	return slices.Concat([]byte{4, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82}, slices.Concat(blocks...), make([]byte, 4))
@@ -58,9 +54,8 @@ func TestProducedRecordsMustBePortable(t *testing.T) {
 	const gzip, snappy, lz = recordbatch.CodecGzip, recordbatch.CodecSnappy, recordbatch.CodecLZ4
 	repeats := func(p []byte) []byte { return s2.Encode(nil, p) }
 	for name, b := range map[string]logtest.Batch{
-		"two gzip members":       {Codec: gzip, Compress: inHalves(usual(gzip), usual(gzip))},
-		"S2":                     {Codec: snappy, Compress: repeats},
-		"snappy-java, version 0": {Codec: snappy, Compress: changed(xerial, 11, 0)},
+		"two gzip members": {Codec: gzip, Compress: inHalves(usual(gzip), usual(gzip))},
+		"S2":               {Codec: snappy, Compress: repeats},
 		"S2 in a later block": {Codec: snappy, Compress: inHalves(xerial, func(p []byte) []byte {
 			return append(binary.BigEndian.AppendUint32(nil, uint32(len(repeats(p)))), repeats(p)...)
 		})},

@@ -39,11 +39,12 @@ func TestFetchWaitsOnlyIfItCanGetMore(t *testing.T) {
 			"the limit of the partition": {5, 3000, 1 << 20, 0},
 			"a limit of 0":               {5, 0, 1 << 20, 0},
 			"the limit of the response":  {5, 1 << 20, 3000, 0},
+			"a diverged consumer":        {20, 1 << 20, 1 << 20, 0},
 			"room for more":              {5, 1 << 20, 1 << 20, 2 * time.Second},
 			"the end of the log":         {10, 0, 0, 2 * time.Second},
 		} {
 			req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-			p.FetchOffset, p.PartitionMaxBytes = c.offset, c.partitionMax
+			p.FetchOffset, p.PartitionMaxBytes, p.LastFetchedEpoch = c.offset, c.partitionMax, 0
 			req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 100_000, c.responseMax, 2000
 			req.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", TopicID: metadatatest.TopicID(1), Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 			began := time.Now()

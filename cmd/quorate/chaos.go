@@ -45,7 +45,8 @@ func (a *app) chaosCommand() *cobra.Command {
 			"With a COMMAND, faults occur until it ends, and quorate chaos exits with its exit code. The command finds the cluster in\n" +
 			"KAFKA_BOOTSTRAP_SERVERS and QUORATE_CONTROLLERS. If it succeeds but the cluster does not recover, the exit code is 1.\n\n" +
 			"The same --seed repeats the faults, but not the exact timing inside the cluster. At most one node loses its data in a\n" +
-			"round, so topics need at least 2 replicas, or --faults without wipe, cut-tail and flip-byte.",
+			"round, so topics need at least 2 replicas, or --faults without wipe, cut-tail, flip-byte, corrupt and power-off.\n" +
+			"If the cluster runs with --set flush.messages=1, power-off affects any set of nodes, also all of them.",
 		Example: "  quorate chaos --for 10m\n  quorate chaos --seed 7 --faults kill,pause -- ./my-consumer-test",
 		Args:    optionalCommand,
 	}
@@ -129,6 +130,9 @@ func (a *app) chaos(ctx context.Context, o chaosOptions) error {
 		Cluster: faults, Usage: faults.Usage, For: o.limit, Load: len(o.command) == 0, RecoveryMax: chaosRecoveryMax,
 		Schedule: chaos.Schedule{Seed: o.seed, Nodes: nodes, ReplacesControllers: true},
 		Progress: func(r chaos.RoundReport) { _, _ = r.WriteTo(out) },
+	}
+	if test.Schedule.Synced, err = faults.Access().Synced(ctx); err != nil {
+		return err
 	}
 	for _, kind := range o.kinds {
 		test.Schedule.Kinds = append(test.Schedule.Kinds, chaos.Kind(kind))

@@ -49,11 +49,11 @@ var faultKinds = []faultKind{
 }
 
 func (a *app) faultCommand() *cobra.Command {
-	commands := []*cobra.Command{a.faultHealCommand(), a.faultListCommand()}
+	commands := []*cobra.Command{a.faultHealCommand(), a.faultListCommand(), a.faultPowerOffCommand(), a.faultCorruptCommand()}
 	for _, k := range faultKinds {
 		commands = append(commands, a.faultInjectCommand(k))
 	}
-	return a.group("fault", "Kill, pause and disconnect nodes of a cluster that runs with quorate dev --faults", commands...)
+	return a.group("fault", "Kill, pause, disconnect and damage nodes of a cluster that runs with quorate dev --faults", commands...)
 }
 
 // faultFlags are the flags of commands that inject faults.
@@ -198,6 +198,9 @@ func (a *app) inject(c *cobra.Command, args []string, flags faultFlags, verb str
 		}
 		if a.json() {
 			o := object{{"fault", faultJSON(result.Fault)}, {"pid", result.Pid}}
+			if p := result.Place; p != nil {
+				o = append(o, field{"file", p.File}, field{"byte", p.Byte})
+			}
 			if undo != "" {
 				o = append(o, field{"undo", faultJSON(*result.Undo)}, field{"undoCommand", undo})
 			}
@@ -238,6 +241,9 @@ func faultText(asked chaos.Fault, result dev.FaultResult) string {
 	if f.Delay > 0 {
 		text += fmt.Sprintf(" by %v", f.Delay)
 	}
+	if result.Place != nil {
+		text += damageText(f.Damage, *result.Place)
+	}
 	return text
 }
 
@@ -248,7 +254,9 @@ func nodeText(asked, id string) string {
 		return "all others"
 	case id == chaos.Clients:
 		return "its clients"
-	case asked == id:
+	case strings.Contains(id, ","):
+		return "nodes " + id
+	case asked == id || asked == chaos.Everyone:
 		return "node " + id
 	}
 	return fmt.Sprintf("node %s (%s)", id, asked)
@@ -299,10 +307,13 @@ func (a *app) faultCommandLine(f chaos.Fault) string {
 
 func faultJSON(f chaos.Fault) object {
 	o := object{{"kind", string(f.Kind)}}
-	for _, part := range []field{{"node", f.Node}, {"peer", f.Peer}, {"files", f.Files}} {
+	for _, part := range []field{{"node", f.Node}, {"peer", f.Peer}, {"files", f.Files}, {"partition", f.Partition}, {"damage", string(f.Damage)}} {
 		if part.value != "" {
 			o = append(o, part)
 		}
+	}
+	if f.Kind == chaos.Corrupt {
+		o = append(o, field{"offset", f.Offset})
 	}
 	if f.OneWay {
 		o = append(o, field{"oneWay", true})

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"google.golang.org/grpc"
 
@@ -113,4 +115,25 @@ func poll(ctx context.Context, check func(context.Context) error) error {
 		case <-pause.C:
 		}
 	}
+}
+
+// Synced reports whether flush.messages is 1 for the topics that do not set it, see [Schedule.Synced].
+func (a Access) Synced(ctx context.Context) (synced bool, err error) {
+	c, err := a.Client()
+	if err != nil {
+		return false, err
+	}
+	defer c.Close()
+	admin := kadm.NewClient(c)
+	brokers, err := admin.ListBrokers(ctx)
+	if err != nil {
+		return false, err
+	}
+	described, err := admin.DescribeBrokerConfigs(ctx, brokers.NodeIDs()...)
+	for _, broker := range described {
+		if broker.Err != nil || !slices.ContainsFunc(broker.Configs, func(c kadm.Config) bool { return c.Key == "log.flush.interval.messages" && c.MaybeValue() == "1" }) {
+			return false, broker.Err
+		}
+	}
+	return len(described) > 0, err
 }

@@ -72,10 +72,11 @@ func (c oneNode) Nodes(context.Context) ([]Node, error) { return []Node{c.node},
 // A node may end because of a fault, but never with a panic.
 func TestEndedProcesses(t *testing.T) {
 	for _, c := range []struct {
-		full, crashed bool
-		want          string
-	}{{true, false, "<nil>"}, {true, true, "has crashed"}, {false, false, "was not killed"}} {
-		r := round{cluster: oneNode{node: Node{ID: 1, State: Ended, Crashed: c.crashed}}, busy: map[string]bool{Fault{Kind: FullDisk, Node: "1"}.target(): c.full}}
+		fault   Kind
+		crashed bool
+		want    string
+	}{{FullDisk, false, "<nil>"}, {FullDisk, true, "has crashed"}, {"", false, "was not killed"}} {
+		r := round{cluster: oneNode{node: Node{ID: 1, State: Ended, Crashed: c.crashed}}, busy: map[string]Kind{Fault{Kind: FullDisk, Node: "1"}.target(): c.fault}}
 		if got := fmt.Sprint(r.checkProcesses(t.Context())); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %s", c, got)
 		}
@@ -89,7 +90,7 @@ func TestScheduleForProcessesHasAllShapes(t *testing.T) {
 		var injected []Injected
 		for i, e := range s.Round(n) {
 			injected = append(injected, Injected{Event: e, Begun: time.Unix(1, 0)})
-			if kind := e.Fault.Kind; i > 0 && (kind == Wipe || kind == CutTail || kind == FlipByte) {
+			if kind := e.Fault.Kind; i > 0 && (kind == Wipe || kind == CutTail || kind == FlipByte || kind == Corrupt) {
 				t.Errorf("round %d: %v destroys data after another fault", n, e)
 			}
 			if e.Fault.Kind == Cut && e.Shape == "controllers apart" {
@@ -101,7 +102,7 @@ func TestScheduleForProcessesHasAllShapes(t *testing.T) {
 	for kind, shapes := range map[Kind][]string{
 		Cut:  {"one way", "two ways", "flapping", "controllers apart", "broker and all brokers", "broker and all controllers", "broker and everyone"},
 		Kill: {"coordinator", "transaction"}, Pause: {"coordinator", "transaction"}, Wipe: {"broker", "controller"},
-		CutTail: brokerFiles, FlipByte: controllerFiles,
+		CutTail: brokerFiles, FlipByte: controllerFiles, Corrupt: append([]string{"record"}, derivedFiles...), PowerOff: {"leader", "active"},
 	} {
 		for _, shape := range shapes {
 			if tally[kind][shape] == 0 {

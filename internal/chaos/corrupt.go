@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math/rand/v2"
 	"os"
@@ -18,6 +19,9 @@ import (
 
 // Anywhere is a value of [Fault.Offset] that selects a random record or byte.
 const Anywhere = -1
+
+// AnyPartition is a value of [Fault.Partition] that matches each replica, unless it is being deleted.
+const AnyPartition = "*-*[0-9]"
 
 // Positions in the header of a record batch (Kafka: DefaultRecordBatch).
 const (
@@ -43,7 +47,7 @@ func (f Fault) Locate(files env.FS, dir string, random *rand.Rand) (Place, error
 	if f.Files == "" && f.Partition == "" {
 		return Place{}, errors.New("the fault corrupt needs a partition or a file")
 	}
-	found, err := ListFiles(files, dir)
+	found, err := listFiles(files, dir)
 	if err != nil {
 		return Place{}, err
 	}
@@ -51,10 +55,11 @@ func (f Fault) Locate(files env.FS, dir string, random *rand.Rand) (Place, error
 	if _, err := filepath.Match(pattern, ""); err != nil {
 		return Place{}, fmt.Errorf("the pattern %q: %w", pattern, err)
 	}
-	found = slices.DeleteFunc(found, func(file File) bool {
+	found = slices.DeleteFunc(found, func(file listedFile) bool {
 		whole, _ := filepath.Match(pattern, file.Path)
 		base, _ := filepath.Match(pattern, filepath.Base(file.Path))
-		return !whole && !base || f.Partition != "" && filepath.Base(filepath.Dir(file.Path)) != f.Partition
+		replica, _ := filepath.Match(cmp.Or(f.Partition, "*"), filepath.Base(filepath.Dir(file.Path)))
+		return !whole && !base || !replica
 	})
 	var places []Place
 	for _, file := range found {
@@ -122,7 +127,11 @@ func (f Fault) Apply(files env.FS, dir string, random *rand.Rand) (Place, error)
 	if err != nil {
 		return p, err
 	}
-	return p, cmp.Or(f.Damage, faultenv.FlipBit).Apply(files, p.File, p.Byte)
+	err = cmp.Or(f.Damage, faultenv.FlipBit).Apply(files, p.File, p.Byte)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.EOF) { // a running node has changed the file
+		err = fmt.Errorf("%w: %w", ErrNoFiles, err)
+	}
+	return p, err
 }
 
 // corruptFlags returns the flags of `quorate fault corrupt`, each with a space before it.
@@ -139,23 +148,23 @@ func (f Fault) corruptFlags() string {
 	return b.String()
 }
 
-// File is a file below a directory.
-type File struct {
+// listedFile is a file below a directory.
+type listedFile struct {
 	Path string // relative to the directory
 	Size int64
 }
 
-// ListFiles returns all files below dir in lexical order. It omits those that a running node removes meanwhile.
-func ListFiles(files env.FS, dir string) ([]File, error) {
+// listFiles returns all files below dir in lexical order. It omits those that a running node removes meanwhile.
+func listFiles(files env.FS, dir string) ([]listedFile, error) {
 	entries, err := files.ReadDir(dir)
-	var list []File
+	var list []listedFile
 	for _, e := range entries {
 		var info fs.FileInfo
-		var below []File
+		var below []listedFile
 		if e.IsDir() {
-			below, err = ListFiles(files, filepath.Join(dir, e.Name()))
+			below, err = listFiles(files, filepath.Join(dir, e.Name()))
 		} else if info, err = e.Info(); err == nil && info.Mode().IsRegular() {
-			below = []File{{Size: info.Size()}}
+			below = []listedFile{{Size: info.Size()}}
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			err = nil
@@ -163,7 +172,7 @@ func ListFiles(files env.FS, dir string) ([]File, error) {
 			return nil, err
 		}
 		for _, f := range below {
-			list = append(list, File{filepath.Join(e.Name(), f.Path), f.Size})
+			list = append(list, listedFile{filepath.Join(e.Name(), f.Path), f.Size})
 		}
 	}
 	return list, err

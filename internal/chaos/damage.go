@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"time"
+
+	"github.com/quorate/quorate/internal/env/faultenv"
 )
 
 // repairPoll is the time between two checks whether a node needs a repair.
@@ -32,12 +35,46 @@ func (s Schedule) drawFiles(draw *rand.Rand, node string) string {
 	return files[1+draw.IntN(len(files)-1)]
 }
 
+// derivedFiles are the patterns of the files that a broker must be able to build again while it runs.
+var derivedFiles = []string{"*index", "*.snapshot", "leader-epoch-checkpoint", "*-offset-checkpoint"}
+
+// drawCorruption returns damage of a record or of another file of a broker. The checksum of a batch does not include its
+// offset, so clients can be misled until the broker finds such damage. The damage of a record therefore leaves it alone.
+func drawCorruption(draw *rand.Rand, node string) Fault {
+	f := Fault{Kind: Corrupt, Node: node, Offset: Anywhere, Damage: faultenv.Damages[draw.IntN(len(faultenv.Damages))]}
+	if draw.IntN(3) == 0 {
+		f.Files = derivedFiles[draw.IntN(len(derivedFiles))]
+	} else {
+		f.Partition = AnyPartition
+	}
+	return f
+}
+
+// Blackout returns the loss of power e for all nodes, or for a random set of them. They return at different times.
+func (s Schedule) Blackout(draw *rand.Rand, e Event) (events []Event) {
+	all, longest := draw.IntN(2) == 0, e.For
+	if e.Shape = "some nodes"; all {
+		e.Shape = "all nodes"
+	}
+	for i, n := range draw.Perm(len(s.Nodes)) {
+		if all || i == 0 || draw.IntN(2) == 0 {
+			e.Fault.Node, e.For = strconv.Itoa(s.Nodes[n].ID), between(draw, min(longest, faultMin/5), longest)
+			events = append(events, e)
+		}
+	}
+	return events
+}
+
 // awaitRecovery waits until the cluster has recovered. Meanwhile it repairs the nodes that a fault has ended.
 func (r *round) awaitRecovery(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	recovered := make(chan error, 1)
-	go func() { recovered <- AwaitRecovery(ctx, r.cluster) }()
+	await := AwaitRecovery
+	if slices.ContainsFunc(r.injected, func(i *Injected) bool { return i.Skipped == "" && i.Fault.Kind.damages() }) {
+		await = awaitRepair
+	}
+	go func() { recovered <- await(ctx, r.cluster) }()
 	for len(r.repairs) > 0 {
 		select {
 		case err := <-recovered:

@@ -69,6 +69,14 @@ const (
 	Heal Kind = "heal"
 )
 
+// DropsUnsynced reports whether a node with this fault can lose what it has not synced.
+func (k Kind) DropsUnsynced() bool { return k.cutsPower() || k == DetachDisk || k == WriteError }
+
+func (k Kind) cutsPower() bool { return k == PowerOff || k == PowerLoss }
+
+// damages reports whether a fault changes files that were synced.
+func (k Kind) damages() bool { return k == CutTail || k == FlipByte || k == Corrupt }
+
 // Everyone and Clients are names for the peers of a node.
 const (
 	Everyone = "*"       // all other nodes, and all clients
@@ -88,7 +96,7 @@ type Fault struct {
 	Delay time.Duration `json:"delay,omitempty"`
 	// Files is the pattern of the file names for CutTail, FlipByte and Corrupt, for example *.log.
 	Files string `json:"files,omitempty"`
-	// Partition is the replica that Corrupt damages, for example orders-0.
+	// Partition is the replica that Corrupt damages, for example orders-0. It may be a pattern.
 	Partition string `json:"partition,omitempty"`
 	// Offset is the place of Corrupt: a byte of the file if Files is set, and otherwise a record. It may be [Anywhere].
 	Offset int64 `json:"offset,omitempty"`
@@ -104,7 +112,7 @@ func (f Fault) Affects(id int) bool {
 // Undo returns the fault that ends f. ok is false if f has no effect that could be ended.
 func (f Fault) Undo() (undo Fault, ok bool) {
 	switch f.Kind {
-	case Kill, PowerLoss, PowerOff, DetachDisk:
+	case Kill, PowerLoss, PowerOff, DetachDisk, WriteError:
 		return Fault{Kind: Restart, Node: f.Node}, true
 	case Pause:
 		return Fault{Kind: Resume, Node: f.Node}, true

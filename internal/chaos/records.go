@@ -103,7 +103,11 @@ func (a Access) CheckReplicas(ctx context.Context, topic string, acks []Ack, fro
 		}
 		var first []stored
 		for _, id := range replicas {
-			records, err := readReplica(ctx, a.shared.kafka, id, topics[0], number, from[number], ends[number])
+			read, err := readReplica(ctx, a.shared.kafka, source{id, topics[0], number, false}, from[number], ends[number])
+			records := make([]stored, len(read))
+			for i, r := range read {
+				records[i] = stored{r.Offset, string(r.Value)}
+			}
 			if err == nil {
 				err = checkRecords(records, own)
 			}
@@ -180,19 +184,55 @@ func (v *violations) err(what string) error {
 	return fmt.Errorf("%d %s: %w", v.count, what, errors.Join(v.list...))
 }
 
-// readReplica reads the records of a partition from one broker, which may be the leader or a follower. end is the offset
-// after the last one.
-func readReplica(ctx context.Context, c *kgo.Client, broker int32, topic *controllerpb.TopicDescription, partition int32, from, end int64) ([]stored, error) {
-	records := []stored{}
-	err := poll(ctx, func(ctx context.Context) error {
+// ReadReplicas returns the committed records of a topic's first partition from each of its replicas, by broker. It
+// repeats failed requests until ctx ends.
+func (a Access) ReadReplicas(ctx context.Context, topic string) (map[int32][]*kgo.Record, error) {
+	a, release, err := a.Share()
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	var end kadm.ListedOffset
+	err = poll(ctx, func(ctx context.Context) error {
+		listed, err := kadm.NewClient(a.shared.kafka).ListCommittedOffsets(ctx, topic)
+		end, _ = listed.Lookup(topic, 0)
+		return errors.Join(err, listed.Error())
+	})
+	if err != nil {
+		return nil, fmt.Errorf("the end of %s-0: %w", topic, err)
+	}
+	topics, err := describe(ctx, a.shared.controllers, topic)
+	if err != nil || len(topics) != 1 {
+		return nil, fmt.Errorf("describe %s: %d topics, %w", topic, len(topics), err)
+	}
+	replicas := map[int32][]*kgo.Record{}
+	for _, id := range topics[0].GetPartitions()[0].GetState().GetReplicas() {
+		if replicas[id], err = readReplica(ctx, a.shared.kafka, source{id, topics[0], 0, true}, 0, end.Offset); err != nil {
+			return nil, fmt.Errorf("%s-0 on broker %d: %w", topic, id, err)
+		}
+	}
+	return replicas, nil
+}
+
+// source is the replica of a partition on one broker, which may be the leader or a follower.
+type source struct {
+	broker    int32
+	topic     *controllerpb.TopicDescription
+	partition int32
+	committed bool // read with the isolation level read_committed
+}
+
+// readReplica reads the records of a replica. end is the offset after the last one.
+func readReplica(ctx context.Context, c *kgo.Client, s source, from, end int64) (records []*kgo.Record, err error) {
+	err = poll(ctx, func(ctx context.Context) error {
 		for from < end {
-			batch, next, err := fetch(ctx, c, broker, topic, partition, from)
+			batch, next, err := fetch(ctx, c, s, from)
 			if err != nil {
 				return fmt.Errorf("read offset %d of %d: %w", from, end, err)
 			}
 			for _, r := range batch {
 				if r.Offset < end {
-					records = append(records, stored{r.Offset, string(r.Value)})
+					records = append(records, r)
 				}
 			}
 			from = next
@@ -203,18 +243,22 @@ func readReplica(ctx context.Context, c *kgo.Client, broker int32, topic *contro
 }
 
 // fetch returns some records from offset on, and the offset after them.
-func fetch(ctx context.Context, client *kgo.Client, broker int32, of *controllerpb.TopicDescription, partition int32, offset int64) (records []*kgo.Record, next int64, err error) {
+func fetch(ctx context.Context, client *kgo.Client, s source, offset int64) (records []*kgo.Record, next int64, err error) {
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 4<<20
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = s.partition, offset, 4<<20
 	topic := kmsg.NewFetchRequestTopic()
-	topic.TopicID, topic.Partitions = [16]byte(of.GetTopicId()), []kmsg.FetchRequestTopicPartition{p}
+	topic.TopicID, topic.Partitions = [16]byte(s.topic.GetTopicId()), []kmsg.FetchRequestTopicPartition{p}
 	request := kmsg.NewPtrFetchRequest()
 	request.SetVersion(fetchVersion)
 	request.MaxWaitMillis, request.MinBytes, request.MaxBytes = 50, 1, 8<<20
 	request.Topics = []kmsg.FetchRequestTopic{topic}
+	options := kgo.ProcessFetchPartitionOpts{Offset: offset, Partition: s.partition}
+	if s.committed {
+		request.IsolationLevel, options.IsolationLevel = 1, kgo.ReadCommitted()
+	}
 	ctx, cancel := context.WithTimeout(ctx, fetchWait)
 	defer cancel()
-	response, err := client.Broker(int(broker)).Request(ctx, request)
+	response, err := client.Broker(int(s.broker)).Request(ctx, request)
 	if err != nil {
 		return nil, offset, err
 	}
@@ -226,6 +270,6 @@ func fetch(ctx context.Context, client *kgo.Client, broker int32, of *controller
 	if err := kerr.ErrorForCode(rp.ErrorCode); err != nil {
 		return nil, offset, err
 	}
-	fp, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, Partition: partition}, &rp, kgo.DefaultDecompressor(), nil)
+	fp, next := kgo.ProcessFetchPartition(options, &rp, kgo.DefaultDecompressor(), nil)
 	return fp.Records, next, fp.Err
 }

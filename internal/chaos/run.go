@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,6 +20,9 @@ import (
 
 // faultWait limits the time to find a node by its role, and the time to inject a fault.
 const faultWait = 30 * time.Second
+
+// sameTarget is a value of [Injected.Skipped].
+const sameTarget = "another fault affects the same target"
 
 // Injected is a fault of a round that was injected or skipped.
 type Injected struct {
@@ -38,15 +42,21 @@ func (r Round) Run(ctx context.Context, c Cluster, limit time.Duration) ([]Injec
 
 // runUntil is like Run, but ends the faults early when stop is closed. The result omits the faults that were not yet due.
 func (r Round) runUntil(ctx context.Context, stop <-chan struct{}, c Cluster, limit time.Duration) ([]Injected, error) {
-	run := round{cluster: c, begun: time.Now(), busy: map[string]bool{}, repairs: map[string]Event{}, resolved: map[Event]string{}}
+	run := round{cluster: c, begun: time.Now(), busy: map[string]Kind{}, repairs: map[string]Event{}, resolved: map[Event]string{}}
 	type step struct {
 		at time.Duration
 		do func(context.Context) error
 	}
 	var steps []step
+	together := map[Event][]*Injected{} // the nodes that lose power at the same time
 	for _, e := range r {
-		i := &Injected{Event: e}
-		steps = append(steps, step{e.At, func(ctx context.Context) error { return run.begin(ctx, i) }})
+		i, key := &Injected{Event: e}, e
+		if e.Fault.Kind.cutsPower() {
+			key = Event{At: e.At, Fault: Fault{Kind: e.Fault.Kind}}
+		}
+		if together[key] = append(together[key], i); len(together[key]) == 1 {
+			steps = append(steps, step{e.At, func(ctx context.Context) error { return run.begin(ctx, together[key]) }})
+		}
 		if e.For > 0 {
 			steps = append(steps, step{e.At + e.For, func(ctx context.Context) error { return run.end(ctx, i) }})
 		}
@@ -104,43 +114,70 @@ type round struct {
 	cluster  Cluster
 	begun    time.Time
 	injected []*Injected
-	busy     map[string]bool // processes, disks and connections that have a fault
+	busy     map[string]Kind // the faults of processes, disks and connections
 	// repairs contains the nodes that may end because of a fault, each with the event that starts it again.
 	repairs map[string]Event
 	// resolved contains the node of each fault, see resolve.
 	resolved map[Event]string
 }
 
-func (r *round) begin(ctx context.Context, i *Injected) error {
-	r.injected = append(r.injected, i)
-	f := &i.Fault
-	id, err := r.resolve(ctx, i.Event)
-	if err != nil {
-		i.Skipped = err.Error()
-		return nil
-	}
-	f.Node = id
-	if r.busy[f.target()] || f.Node == f.Peer {
-		i.Skipped = "another fault affects the same target"
-		return nil
-	}
-	if err = r.checkProcesses(ctx); err == nil {
-		i.Begun = time.Now()
-		err = r.cluster.Inject(ctx, *f)
-	}
-	if err != nil {
-		i.Skipped = err.Error()
-		if errors.Is(err, ErrNoFiles) {
-			return nil
+// begin injects one fault for these events, which differ only in their nodes and durations.
+func (r *round) begin(ctx context.Context, events []*Injected) error {
+	r.injected = append(r.injected, events...)
+	var nodes []string
+	events = slices.DeleteFunc(slices.Clone(events), func(i *Injected) bool {
+		if i.Skipped = r.admit(ctx, i); i.Skipped == "" && slices.Contains(nodes, i.Fault.Node) {
+			i.Skipped = sameTarget
+		} else if i.Skipped == "" {
+			nodes = append(nodes, i.Fault.Node)
 		}
+		return i.Skipped != ""
+	})
+	if len(events) == 0 {
+		return nil
+	}
+	f, begun := events[0].Fault, time.Now()
+	f.Node = strings.Join(nodes, ",")
+	err := r.checkProcesses(ctx)
+	if err == nil {
+		err = r.cluster.Inject(ctx, f)
+	}
+	for _, i := range events {
+		if i.Begun = begun; err != nil {
+			i.Skipped = err.Error()
+		} else {
+			r.began(i.Fault)
+		}
+	}
+	if err != nil && !errors.Is(err, ErrNoFiles) {
 		return fmt.Errorf("%v: %w", f, err)
 	}
+	return nil
+}
+
+// admit replaces the role in an event with the id of its node. It returns the reason if the event must be skipped.
+func (r *round) admit(ctx context.Context, i *Injected) string {
+	id, err := r.resolve(ctx, i.Event)
+	if err != nil {
+		return err.Error()
+	}
+	f := &i.Fault
+	f.Node = id
+	if other := r.busy[f.target()]; f.Node == f.Peer || other != "" && !(other == Kill && f.Kind.cutsPower()) {
+		return sameTarget
+	}
+	return ""
+}
+
+// began records a fault that is now in effect.
+func (r *round) began(f Fault) {
 	_, lasts := f.Undo()
-	if f.Files != "" {
+	if f.Kind == CutTail || f.Kind == FlipByte {
 		r.repairs[f.Node], lasts = Event{Fault: Fault{Kind: Wipe, Node: f.Node}, Shape: "after a refused start"}, true
 	}
-	r.busy[f.target()] = lasts
-	return nil
+	if lasts {
+		r.busy[f.target()] = f.Kind
+	}
 }
 
 // resolve returns the id of the node of an event. All events of one fault of the network affect the same node, even if the
@@ -163,13 +200,20 @@ func (r *round) end(ctx context.Context, i *Injected) error {
 		return nil
 	}
 	i.Ended = time.Now()
+	if undo.Kind == Restart && r.busy[i.Fault.target()] != i.Fault.Kind {
+		return nil // the killed node has also lost power, and starts at the end of that fault
+	}
 	if err := r.cluster.Inject(ctx, undo); err != nil {
 		return fmt.Errorf("%v: %w", undo, err)
 	}
-	if i.Fault.Kind == FullDisk {
+	switch i.Fault.Kind {
+	case FullDisk:
 		return r.restartEnded(ctx, i.Fault)
+	case WriteError: // the new process may be the first that receives the error
+		r.repairs[i.Fault.Node] = Event{Fault: undo, Shape: "after a write error"}
+		return nil
 	}
-	r.busy[i.Fault.target()] = false
+	delete(r.busy, i.Fault.target())
 	return nil
 }
 
@@ -180,7 +224,7 @@ func (r *round) restartEnded(ctx context.Context, f Fault) error {
 	}
 	nodes, err := r.cluster.Nodes(ctx)
 	if slices.ContainsFunc(nodes, func(n Node) bool { return strconv.Itoa(n.ID) == f.Node && n.State == Ended }) {
-		r.busy[f.target()] = false
+		delete(r.busy, f.target())
 		return r.cluster.Inject(ctx, Fault{Kind: Restart, Node: f.Node})
 	}
 	// The node may still be shutting down.
@@ -194,7 +238,7 @@ func (r *round) checkProcesses(ctx context.Context) error {
 	for _, n := range nodes {
 		if n.Crashed {
 			err = errors.Join(err, fmt.Errorf("node %d has crashed; see its log", n.ID))
-		} else if n.State == Ended && !r.busy[Fault{Kind: Kill, Node: strconv.Itoa(n.ID)}.target()] {
+		} else if n.State == Ended && r.busy[Fault{Kind: Kill, Node: strconv.Itoa(n.ID)}.target()] == "" {
 			err = errors.Join(err, fmt.Errorf("node %d has ended, but was not killed; see its log", n.ID))
 		}
 	}
@@ -211,6 +255,8 @@ func (f Fault) target() string {
 		return "disk " + f.Node
 	case Clock:
 		return "clock " + f.Node
+	case Corrupt:
+		return "files " + f.Node
 	}
 	return "process " + f.Node
 }
@@ -227,6 +273,16 @@ func AwaitRecovery(ctx context.Context, c Cluster) error {
 		return fmt.Errorf("the cluster did not recover in time: %w", err)
 	}
 	return nil
+}
+
+// Recovered checks once what [AwaitRecovery] waits for.
+func Recovered(ctx context.Context, c Cluster) error {
+	a, release, err := c.Access().Share()
+	if err != nil {
+		return err
+	}
+	defer release()
+	return recovered(ctx, c, a.shared.controllers)
 }
 
 func recovered(ctx context.Context, c Cluster, controllers *client.Client) error {
@@ -308,6 +364,9 @@ func completeISRs(ctx context.Context, c *client.Client) error {
 		for _, p := range t.GetPartitions() {
 			if s := p.GetState(); s.Leader == nil || len(s.GetIsr()) != len(s.GetReplicas()) {
 				return fmt.Errorf("%s-%s has the replicas %v, of which %v are in the ISR", t.GetName(), strconv.Itoa(int(s.GetPartition())), s.GetReplicas(), s.GetIsr())
+			}
+			if len(p.GetDamage()) > 0 {
+				return fmt.Errorf("%s-%d has damaged replicas: %v", t.GetName(), p.GetState().GetPartition(), p.GetDamage())
 			}
 		}
 	}

@@ -48,18 +48,21 @@ type Schedule struct {
 	FaultMax time.Duration
 	// ReplacesControllers is set if the cluster can replace a controller that has lost its data.
 	ReplacesControllers bool
+	// Synced is set if all topics have flush.messages=1. Any set of nodes may then lose power together.
+	Synced bool
 }
 
 // Kinds contains the kinds of faults that every cluster supports.
 var Kinds = []Kind{Kill, Restart, Pause, Wipe, Cut, Delay, Drop, SlowDisk, FullDisk}
 
 // ProcessKinds contains the kinds of faults that a cluster of processes supports.
-var ProcessKinds = slices.Concat(Kinds, []Kind{CutTail, FlipByte})
+var ProcessKinds = slices.Concat(Kinds, []Kind{CutTail, FlipByte, PowerOff, Corrupt})
 
 // Round returns the round with this number. It obeys these rules:
 //   - A majority of the controllers has no fault at any time. Some rounds are exempt from this rule.
 //   - At most one node loses data. This is the first fault of the round, because the ISRs are complete then. Only a
 //     loss of power may come later, because eligible leader replicas (KIP-966) must tolerate one at any time.
+//   - With Synced, a node that loses its unsynced data loses no records. Such faults may affect a majority in any round.
 //
 // The round is empty if these rules permit no fault of the given kinds.
 func (s Schedule) Round(n int) Round {
@@ -91,7 +94,10 @@ func (s Schedule) permits(r Round, outage bool) bool {
 			replaceable = s.ReplacesControllers && controllers >= 3
 		}
 		late := i > 0
-		if e.Fault.Kind == PowerLoss {
+		if e.Fault.Kind == Corrupt && s.isController(e.Fault.Node) {
+			return false
+		}
+		if e.Fault.Kind.DropsUnsynced() {
 			late = slices.ContainsFunc(r[:i], func(e Event) bool { return s.destroys(e.Fault) })
 		}
 		if s.destroys(e.Fault) && (late || !replaceable) {
@@ -113,11 +119,15 @@ func (s Schedule) permits(r Round, outage bool) bool {
 
 // destroys reports whether a fault can remove acknowledged records from a node.
 func (s Schedule) destroys(f Fault) bool {
-	return f.Kind == Wipe || f.Files != "" || f.Kind == PowerLoss && !s.isController(f.Node)
+	isBroker := !s.isController(f.Node) || slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Controller && n.Broker })
+	return f.Kind == Wipe || f.Kind.damages() || f.Kind.DropsUnsynced() && isBroker && !s.Synced
 }
 
 // affectedController returns the controller that other controllers may not reach during a fault, or "".
 func (s Schedule) affectedController(f Fault) string {
+	if s.Synced && f.Kind.cutsPower() {
+		return ""
+	}
 	if s.isController(f.Node) && (f.Peer == "" || f.Peer == Everyone || s.isController(f.Peer)) {
 		return f.Node
 	}
@@ -142,6 +152,9 @@ func (s Schedule) draw(draw *rand.Rand) []Event {
 	case CutTail, FlipByte:
 		f.Files = s.drawFiles(draw, f.Node)
 		e.For, e.Shape = 0, f.Files
+	case Corrupt:
+		f = drawCorruption(draw, f.Node)
+		e.For, e.Shape = 0, cmp.Or(f.Files, "record")
 	case Restart, Wipe:
 		e.For = 0
 	case SlowDisk, SlowNode:
@@ -151,7 +164,7 @@ func (s Schedule) draw(draw *rand.Rand) []Event {
 	case Delay, Reorder:
 		f.Delay = between(draw, 5*time.Millisecond, 500*time.Millisecond)
 	}
-	if f.Kind == PowerLoss {
+	if f.Kind.DropsUnsynced() {
 		e.At = time.Duration(draw.Int64N(int64(longest / 2))).Round(time.Millisecond) // often after an ISR has shrunk
 		e.For = min(e.For, longest-e.At)
 	} else if s.destroys(f) {
@@ -159,6 +172,9 @@ func (s Schedule) draw(draw *rand.Rand) []Event {
 	}
 	if e.Fault = f; f.Kind == Cut || f.Kind == Delay || f.Kind == Drop || f.Kind == Reorder {
 		return s.drawLinks(draw, e)
+	}
+	if s.Synced && f.Kind.cutsPower() {
+		return s.Blackout(draw, e)
 	}
 	return []Event{e}
 }

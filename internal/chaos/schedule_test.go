@@ -1,10 +1,12 @@
 package chaos
 
 import (
+	"context"
 	"reflect"
 	"slices"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -91,4 +93,45 @@ func TestScheduleUsesOnlyTheGivenKinds(t *testing.T) {
 	if got := strconv.Itoa(len(Schedule{Nodes: nodes(1, 1), Kinds: []Kind{Wipe}}.Round(1))); got != "0" {
 		t.Errorf("%s faults destroy the only broker", got)
 	}
+}
+
+// Only a cluster that syncs all records may lose the power of several brokers, or of its only node.
+func TestBlackoutsNeedSyncedTopics(t *testing.T) {
+	for _, synced := range []bool{false, true} {
+		most := 0
+		s := Schedule{Nodes: nodes(3, 3), Kinds: []Kind{PowerOff}, Synced: synced}
+		for n := range 100 {
+			brokers := slices.DeleteFunc(s.Round(n), func(e Event) bool { return s.isController(e.Fault.Node) })
+			most = max(most, len(brokers))
+		}
+		s.Nodes = []Node{{ID: 1, Controller: true, Broker: true}}
+		if alone := len(s.Round(0)); (most > 1) != synced || (alone > 0) != synced {
+			t.Errorf("synced %v: up to %d brokers lose power, and a single node %d times", synced, most, alone)
+		}
+	}
+}
+
+// recorder is a cluster that records its faults. It cannot recover, because it has no addresses.
+type recorder struct{ faults *[]string }
+
+func (recorder) Access() Access                        { return Access{} }
+func (recorder) Nodes(context.Context) ([]Node, error) { return nil, nil }
+
+func (r recorder) Inject(_ context.Context, f Fault) error {
+	*r.faults = append(*r.faults, f.String())
+	return nil
+}
+
+func TestNodesLosePowerTogetherAndReturnSeparately(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var faults []string
+		_, _ = Round{
+			{At: 0, For: 5, Fault: Fault{Kind: Kill, Node: "1"}},
+			{At: 1, For: 9, Fault: Fault{Kind: PowerOff, Node: "1"}},
+			{At: 1, For: 6, Fault: Fault{Kind: PowerOff, Node: "2"}},
+		}.Run(t.Context(), recorder{&faults}, time.Second)
+		if want := []string{"kill 1", "power-off 1,2", "restart 2", "restart 1", "heal"}; !slices.Equal(faults, want) {
+			t.Errorf("%q, want %q", faults, want)
+		}
+	})
 }

@@ -10,12 +10,16 @@ import (
 // Tally contains the numbers of injected faults by kind and by [Event.Shape].
 type Tally map[Kind]map[string]int
 
-// Add counts the faults of one round, except the skipped ones. The events of one fault of the network count once.
+// Add counts the faults of one round, except the skipped ones. The events of one fault of the network, or of one loss of power,
+// count once.
 func (t Tally) Add(round []Injected) {
 	counted := map[Event]bool{}
 	for _, i := range round {
 		e, kind := i.Event, i.Fault.Kind
-		if e.Fault.Peer != "" {
+		if kind.cutsPower() {
+			e = Event{At: e.At, Fault: Fault{Kind: kind}} // equal for all nodes that lose power together
+			e.Shape = i.Shape
+		} else if e.Fault.Peer != "" {
 			e = Event{For: e.For, Shape: e.Shape, Fault: Fault{Kind: kind}} // equal for all events of the fault
 		}
 		if i.Skipped != "" || i.Begun.IsZero() || counted[e] {

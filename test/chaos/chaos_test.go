@@ -27,6 +27,8 @@ const (
 	// recoveryMax limits the time to recover from faults.
 	recoveryMax = 120 * time.Second
 	topic       = "chaos"
+	// fixedSeed is the seed of `make test`. `make chaos` draws one.
+	fixedSeed = 2
 )
 
 func setting(t *testing.T, name string, otherwise uint64) uint64 {
@@ -44,12 +46,13 @@ func setting(t *testing.T, name string, otherwise uint64) uint64 {
 
 // TestChaos injects rounds of random faults while clients check the guarantees of the cluster. ROUNDS= sets the number of
 // rounds, and FAULTS= the kinds of faults. With SECURE=1, the cluster uses TLS and SCRAM, and its CA is replaced meanwhile.
+// With an even seed, all topics have flush.messages=1, and any set of nodes loses power.
 func TestChaos(t *testing.T) {
 	rounds := setting(t, "ROUNDS", 1)
 	if rounds == 0 {
 		t.Skip("ROUNDS=0 disables this test")
 	}
-	seed := setting(t, "SEED", uint64(time.Now().UnixNano())%1_000_000)
+	seed := setting(t, "SEED", fixedSeed)
 	var kinds []chaos.Kind
 	for _, kind := range strings.Fields(os.Getenv("FAULTS")) {
 		kinds = append(kinds, chaos.Kind(kind))
@@ -59,7 +62,11 @@ func TestChaos(t *testing.T) {
 	}
 	secure := setting(t, "SECURE", 0)
 	t.Logf("run this schedule again: make chaos ROUNDS=%d KILLS=0 SEED=%d SECURE=%d FAULTS='%s'", rounds, seed, secure, os.Getenv("FAULTS"))
-	c := cluster.Start(t, cluster.Options{Set: profile, Faults: true, Secure: secure != 0})
+	set, synced := profile, seed%2 == 0
+	if synced {
+		set = slices.Concat(set, []string{"flush.messages=1"})
+	}
+	c := cluster.Start(t, cluster.Options{Set: set, Faults: true, Secure: secure != 0})
 	faults, err := dev.Connect(env.OS(""), c.Controllers)
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +81,7 @@ func TestChaos(t *testing.T) {
 	}
 	report, err := chaos.Test{
 		Cluster: faults, Usage: faults.Usage, Rounds: int(rounds),
-		Schedule: chaos.Schedule{Seed: seed, Nodes: nodes, Kinds: kinds, Roles: chaos.LoadRoles, ReplacesControllers: true},
+		Schedule: chaos.Schedule{Seed: seed, Nodes: nodes, Kinds: kinds, Roles: chaos.LoadRoles, ReplacesControllers: true, Synced: synced},
 		Load:     true, RecoveryMax: recoveryMax, Progress: func(r chaos.RoundReport) { _, _ = r.WriteTo(t.Output()) },
 	}.Run(t.Context())
 	stopRotation()

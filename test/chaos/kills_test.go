@@ -16,7 +16,7 @@ func TestRandomKills(t *testing.T) {
 	if kills == 0 {
 		t.Skip("KILLS=0 disables this test")
 	}
-	seed := setting(t, "SEED", uint64(time.Now().UnixNano())%1_000_000)
+	seed := setting(t, "SEED", fixedSeed)
 	t.Logf("run this schedule again: make chaos ROUNDS=0 KILLS=%d SEED=%d", kills, seed)
 	draw := rand.New(rand.NewPCG(seed, 1))
 	c := cluster.Start(t, cluster.Options{Set: profile})

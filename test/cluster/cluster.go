@@ -31,7 +31,9 @@ const (
 // Options are the options for starting a cluster.
 type Options struct {
 	Controllers, Brokers int
-	Set                  []string
+	// Combined starts one node with both roles instead.
+	Combined bool
+	Set      []string
 	// Dir is the cluster's directory, which is kept after the test. If Dir is empty, a temporary directory is used.
 	Dir string
 	// Env contains additional environment variables for dev and all nodes.
@@ -142,6 +144,9 @@ func Start(t testing.TB, o Options) *Cluster {
 	}
 	if o.Brokers > 0 {
 		args = append(args, "--brokers", fmt.Sprint(o.Brokers))
+	}
+	if o.Combined {
+		args = append(args, "--nodes", "1")
 	}
 	for _, s := range o.Set {
 		args = append(args, "--set", s)

@@ -152,6 +152,9 @@ func (c *Cluster) Readyz(t testing.TB, id int) error {
 	return nil
 }
 
+// Ready returns an error unless the node answers that it is ready.
+func (n Node) Ready() error { return readyz(n.Addresses["http"]) }
+
 func readyz(address string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()

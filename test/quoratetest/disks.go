@@ -1,16 +1,12 @@
 package quoratetest
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync/atomic"
 
 	"github.com/quorate/quorate/internal/chaos"
-	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
 )
 
@@ -38,7 +34,7 @@ func Record(topic string, partition int, offset int64) Place {
 	return Place{chaos.Fault{Partition: fmt.Sprintf("%s-%d", topic, partition), Offset: offset}}
 }
 
-// File returns the place of a byte in a file. pattern is a [filepath.Match] pattern for the name of the file, or for its path
+// File returns the place of a byte in a file. pattern is a filepath.Match pattern for the name of the file, or for its path
 // below the data directory, as [Cluster.Files] returns it. If several files match, a random one is used.
 func File(pattern string, at int64) Place { return Place{chaos.Fault{Files: pattern, Offset: at}} }
 
@@ -102,24 +98,7 @@ func (c *Cluster) Files(id int) map[string][]byte {
 	c.t.Helper()
 	c.faultsMu.Lock()
 	defer c.faultsMu.Unlock()
-	m := c.member(id)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.collect()
-	list, err := chaos.ListFiles(m.disk, dataDir)
-	files := map[string][]byte{}
-	for i := 0; i < len(list) && err == nil; i++ {
-		var content []byte
-		if content, err = env.ReadFile(m.disk, filepath.Join(dataDir, list[i].Path)); err == nil {
-			files[list[i].Path] = content
-		} else if errors.Is(err, fs.ErrNotExist) {
-			err = nil // the node has removed it
-		}
-	}
-	if err != nil {
-		c.t.Fatalf("quoratetest: read the files of node %d: %v", id, err)
-	}
-	return files
+	return c.member(id).disk.Contents(dataDir)
 }
 
 // member returns the node with this id, or fails the test.
@@ -180,6 +159,7 @@ func (m *member) detach() {
 	defer m.mu.Unlock()
 	m.detached = true
 	m.disk.Detach()
+	m.cluster.count(m.disk.DropUnsynced(nil))
 }
 
 func (m *member) isDetached() bool {

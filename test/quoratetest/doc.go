@@ -21,6 +21,8 @@
 // replicas, and a write with acks=all needs two of them. Any Kafka client can connect to the addresses of
 // [Cluster.Bootstrap].
 //
+// [Cluster.PowerOff] discards what nodes have not synced, and [Cluster.Corrupt] damages a record or a file.
+//
 // In a test with [testing/synctest], the clients must connect with [Cluster.Dialer], because the virtual time does not
 // advance while a goroutine waits for a real connection. Then a failover takes virtual seconds, but only milliseconds of
 // real time. The file cut_test.go has an example.

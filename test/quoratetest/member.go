@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"path"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -63,7 +64,7 @@ func (m *member) start() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.detached {
-		m.cluster.count(m.disk.Remount(nil))
+		m.disk.Remount(nil)
 		m.detached = false
 	}
 	if err := m.writeBootID(); err != nil {
@@ -99,11 +100,10 @@ func (m *member) start() error {
 
 // writeBootID provides the file by which a broker on Linux distinguishes a crash of its process from a crash of its machine.
 func (m *member) writeBootID() error {
-	const dir = "/proc/sys/kernel/random"
-	if err := m.disk.MkdirAll(dir, 0o700); err != nil {
+	if err := m.disk.MkdirAll(path.Dir(faultenv.BootIDFile), 0o700); err != nil {
 		return err
 	}
-	file, err := m.disk.OpenFile(dir+"/boot_id", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	file, err := m.disk.OpenFile(faultenv.BootIDFile, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}

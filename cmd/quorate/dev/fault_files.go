@@ -49,7 +49,7 @@ func (s *supervisor) damage(n *Node, f chaos.Fault) (pid int, err error) {
 }
 
 // filesToDamage returns the sizes of the files below dir whose names match the pattern, by path. It omits empty files. It
-// also omits all segments of a partition except the newest, because a broker does not check those at its start.
+// also omits all segments of a partition except the newest. The fault corrupt damages those.
 func filesToDamage(dir, pattern string) (map[string]int64, error) {
 	files := map[string]int64{}
 	newest := map[string]string{} // base offsets by directory

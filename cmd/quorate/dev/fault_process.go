@@ -72,7 +72,7 @@ func (s *supervisor) replaceDirectory(n *Node) (pid int, err error) {
 	if err := s.env.FS.RemoveAll(n.DataDir); err != nil {
 		return 0, err
 	}
-	if err := prepareNode(s.env, s.options, s.cluster, *n); err != nil {
+	if err := errors.Join(s.boot(n), prepareNode(s.env, s.options, s.cluster, *n)); err != nil {
 		return 0, err
 	}
 	return s.restartKilled(n)

@@ -30,6 +30,7 @@ func ofDisk(f chaos.Fault) bool { return f.Kind == chaos.SlowDisk || f.Kind == c
 // rules returns the faults that a node applies itself.
 func (s *supervisor) rules(n *Node) node.FaultRules {
 	r := node.FaultRules{Supervisor: s.faultAddress, Host: strconv.Itoa(n.ID), Nodes: map[string]string{}, Links: []faultenv.LinkRule{}}
+	r.DataDir, r.PageCache = n.DataDir, n.pageCacheDir()
 	for _, other := range s.cluster.Nodes {
 		for _, address := range other.Addresses.all() {
 			r.Nodes[address] = strconv.Itoa(other.ID)

@@ -1,10 +1,12 @@
 package dev
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -29,6 +31,8 @@ type FaultResult struct {
 	// Pid is the id of the node's process: the process that was killed or paused, or the new one after a restart. It is 0
 	// if the fault concerns no single process.
 	Pid int `json:"pid,omitempty"`
+	// Place is what a fault of the kind corrupt has damaged.
+	Place *chaos.Place `json:"place,omitempty"`
 }
 
 // FaultState contains the nodes of a cluster and the faults that are in effect.
@@ -76,8 +80,19 @@ func (s *supervisor) inject(ctx context.Context, r FaultRequest) (*FaultResult, 
 	if ends {
 		result.Undo = &undo
 	}
-	if result.Pid, err = s.check(f); err != nil || r.DryRun {
+	if f.Kind == chaos.Corrupt {
+		result.Place, err = s.corrupt(f, r.DryRun)
 		return result, err
+	}
+	for id := range strings.SplitSeq(f.Node, ",") {
+		one := f
+		one.Node = id
+		if result.Pid, err = s.check(one); err != nil {
+			return result, err
+		}
+	}
+	if r.DryRun {
+		return result, nil
 	}
 	if n, _ := s.node(f.Node); f.Kind == chaos.Wipe && n.isController() {
 		result.Pid, err = s.wipeController(ctx, n)
@@ -193,16 +208,19 @@ func (s *supervisor) check(f chaos.Fault) (pid int, err error) {
 
 // apply injects or ends a fault. If the fault lasts, a positive limit ends it after this time. s.mu must be locked.
 func (s *supervisor) apply(f chaos.Fault, limit time.Duration) (pid int, err error) {
-	if f.Kind == chaos.Heal {
+	switch f.Kind {
+	case chaos.Heal:
 		return 0, s.heal(f)
+	case chaos.PowerOff:
+		return s.powerOff(f, limit)
+	case chaos.Restart:
+		return s.restartSeveral(f)
 	}
 	n, err := s.node(f.Node)
 	if err != nil {
 		return 0, err
 	}
 	switch f.Kind {
-	case chaos.Restart:
-		return s.restartKilled(n)
 	case chaos.Wipe:
 		return s.replaceDirectory(n)
 	case chaos.CutTail, chaos.FlipByte:
@@ -268,10 +286,10 @@ func (s *supervisor) heal(f chaos.Fault) error {
 	return s.distribute()
 }
 
-// forgetProcess removes the faults Kill and Pause of a node.
+// forgetProcess removes the faults Kill, PowerOff and Pause of a node.
 func (s *supervisor) forgetProcess(id int) {
 	s.forget(func(f chaos.Fault) bool {
-		return f.Node == strconv.Itoa(id) && (f.Kind == chaos.Kill || f.Kind == chaos.Pause)
+		return f.Node == strconv.Itoa(id) && (f.Kind == chaos.Kill || f.Kind == chaos.PowerOff || f.Kind == chaos.Pause)
 	})
 }
 
@@ -283,6 +301,11 @@ func (s *supervisor) fault(kind chaos.Kind, id int) *activeFault {
 		}
 	}
 	return nil
+}
+
+// killed returns the fault that has ended a node, or nil.
+func (s *supervisor) killed(id int) *activeFault {
+	return cmp.Or(s.fault(chaos.Kill, id), s.fault(chaos.PowerOff, id))
 }
 
 // state returns the nodes and the faults that are in effect.

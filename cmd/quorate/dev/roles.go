@@ -32,6 +32,10 @@ func (s *supervisor) resolve(ctx context.Context, f chaos.Fault) (chaos.Fault, e
 		return f, nil
 	}
 	var err error
+	if ofSeveral(f) {
+		f.Node, err = s.resolveSeveral(ctx, f.Node)
+		return f, err
+	}
 	if f.Node, err = s.nodeWithRole(ctx, f.Node); err != nil {
 		return f, err
 	}

@@ -171,7 +171,11 @@ func (s *supervisor) serve(ctx context.Context) error {
 		s.faultAddress, s.faultToken = faults.Addr().String(), rand.Text()
 	}
 	for i := range s.cluster.Nodes {
-		if err := s.start(&s.cluster.Nodes[i]); err != nil {
+		n := &s.cluster.Nodes[i]
+		if err := s.boot(n); err != nil {
+			return err
+		}
+		if err := s.start(n); err != nil {
 			return err
 		}
 	}
@@ -253,6 +257,9 @@ func (s *supervisor) checkNodes(reported map[int]*process) {
 			fmt.Fprintln(s.options.Stderr, p.why()+s.advice(*n))
 			s.schedule(n.ID)
 		}
+		if s.options.Faults && len(s.pids(*n)) > 0 { // a process that was started by hand records no changes
+			_ = s.boot(n)
+		}
 		if err := s.restartNode(n); err != nil {
 			fmt.Fprintln(s.options.Stderr, err)
 		}
@@ -262,7 +269,7 @@ func (s *supervisor) checkNodes(reported map[int]*process) {
 // advice returns the part of the message that describes how to restart the node. It returns "" if the supervisor
 // restarts the node.
 func (s *supervisor) advice(n Node) string {
-	killed := s.fault(chaos.Kill, n.ID)
+	killed := s.killed(n.ID)
 	switch {
 	case killed != nil && killed.end != nil:
 		return "; it was killed by quorate fault, and restarts after the time in --for"
@@ -291,7 +298,7 @@ func (s *supervisor) schedule(id int) {
 // restartNode restarts a node that has ended, when the pause before the restart is over. It does nothing if the
 // operator has already restarted the node, or if quorate fault has killed it.
 func (s *supervisor) restartNode(n *Node) error {
-	if !s.options.Restart || s.fault(chaos.Kill, n.ID) != nil || time.Now().Before(s.restarts[n.ID].at) {
+	if !s.options.Restart || s.killed(n.ID) != nil || time.Now().Before(s.restarts[n.ID].at) {
 		return nil
 	}
 	if pid, err := node.RunningPid(s.env.FS, n.DataDir); err != nil || pid != 0 {

@@ -44,6 +44,10 @@ type FaultRules struct {
 	// DiskDelay is added to each write and sync. With DiskFull, each write fails, because no space is left.
 	DiskDelay time.Duration `json:"diskDelay,omitempty"`
 	DiskFull  bool          `json:"diskFull,omitempty"`
+	// PageCache is the directory in which the node records its unsynced changes below DataDir, so that the supervisor can
+	// discard them. Only the first rules set it. Empty means no records.
+	DataDir   string `json:"dataDir,omitempty"`
+	PageCache string `json:"pageCache,omitempty"`
 	// Measure requests the usage of the node in the answer.
 	Measure bool `json:"measure,omitempty"`
 }
@@ -80,10 +84,13 @@ func newFaultHooks(supervisor *os.File, files env.FS) (*faultHooks, error) {
 		supervisor: json.NewDecoder(supervisor), answers: json.NewEncoder(supervisor),
 		network: faultenv.NewNetwork(), calls: faultenv.NewFaults(),
 	}
-	h.files = faultenv.NewFS(files, h.calls)
 	if err := h.supervisor.Decode(&h.first); err != nil {
 		return nil, fmt.Errorf("%s: read the faults of the supervisor: %w", ParentVariable, err)
 	}
+	if h.first.PageCache != "" {
+		files = faultenv.NewPageCache(files, h.first.DataDir, h.first.PageCache)
+	}
+	h.files = faultenv.NewFS(files, h.calls)
 	h.apply(h.first)
 	return h, nil
 }

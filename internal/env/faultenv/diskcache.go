@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"math/rand/v2"
+	"path"
 	"slices"
 )
 
@@ -16,12 +17,19 @@ const pageBytes = 512
 // If random is nil, nothing was written back: every change of a file or directory since its last sync is lost. Otherwise
 // the page cache has written back a random part, in any order. Each page of a file then has one of its contents since the
 // last sync, and the file has one of its sizes. So a later write can survive an earlier one, which leaves zeros or old data.
-func (d *Disk) PowerOff(random *rand.Rand) (loss Loss) {
+func (d *Disk) PowerOff(random *rand.Rand) Loss {
 	d.Restart()
 	d.mu.Lock()
-	defer d.mu.Unlock()
 	d.detached = false
 	d.mounts++
+	d.mu.Unlock()
+	return d.DropUnsynced(random)
+}
+
+// DropUnsynced loses the same data as [Disk.PowerOff], and changes nothing else.
+func (d *Disk) DropUnsynced(random *rand.Rand) (loss Loss) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	d.root.discard(random, &loss)
 	return loss
 }
@@ -76,6 +84,27 @@ func (d *Disk) DropCache() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.root.eachFile((*inode).evict)
+}
+
+// Contents returns a copy of all files below a directory, by their paths below it. It also works while the disk is frozen
+// or detached.
+func (d *Disk) Contents(dir string) map[string][]byte {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	files := map[string][]byte{}
+	var add func(name string, n *inode)
+	add = func(name string, n *inode) {
+		if !n.isDir {
+			files[name] = bytes.Clone(n.data)
+		}
+		for base, child := range n.entries {
+			add(path.Join(name, base), child)
+		}
+	}
+	if n, err := d.lookup(dir); err == nil {
+		add("", n)
+	}
+	return files
 }
 
 // pages returns the number of pages of a file of this size.

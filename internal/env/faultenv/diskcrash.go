@@ -93,7 +93,11 @@ func (n *inode) loseWrites(random *rand.Rand, loss *Loss) {
 
 // undo restores the content before the newest change, except the first kept bytes of a write.
 func (n *inode) undo(c dataChange, kept int) {
-	n.data = resize(n.data, max(c.size, c.at+int64(kept)))
+	size := c.size
+	if kept > 0 {
+		size = max(size, c.at+int64(kept))
+	}
+	n.data = resize(n.data, size)
 	if kept < len(c.replaced) {
 		copy(n.data[c.at+int64(kept):], c.replaced[kept:])
 	}

@@ -26,7 +26,8 @@
 // synced, or pages in any order. [Disk.Detach] and [Disk.FailWriteBack] are I/O errors that drop dirty pages. A [Damage]
 // changes a bit of a file, shortens it or removes it.
 //
-// An [Overlay] applies the rules of a network to real connections between processes.
+// An [Overlay] applies the rules of a network to real connections between processes. A [PageCache] discards the unsynced
+// data of a real process.
 //
 // # Guarantees
 //

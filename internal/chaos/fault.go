@@ -57,7 +57,7 @@ const (
 	// mounted again without the unsynced data, and the machine has not restarted. Only clusters inside a test support it.
 	DetachDisk Kind = "detach-disk"
 	// WriteError lets the write-back of a node's unsynced data fail once. The data is lost, and the next sync of each affected
-	// file fails. Only clusters inside a test support it.
+	// file fails, unless the node is restarted first. Only clusters inside a test support it.
 	WriteError Kind = "write-error"
 	// Reorder delays each message between two nodes by a random time up to Delay, so that messages on different connections
 	// overtake each other. Only clusters inside a test support it.

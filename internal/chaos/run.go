@@ -206,12 +206,8 @@ func (r *round) end(ctx context.Context, i *Injected) error {
 	if err := r.cluster.Inject(ctx, undo); err != nil {
 		return fmt.Errorf("%v: %w", undo, err)
 	}
-	switch i.Fault.Kind {
-	case FullDisk:
+	if i.Fault.Kind == FullDisk {
 		return r.restartEnded(ctx, i.Fault)
-	case WriteError: // the new process may be the first that receives the error
-		r.repairs[i.Fault.Node] = Event{Fault: undo, Shape: "after a write error"}
-		return nil
 	}
 	delete(r.busy, i.Fault.target())
 	return nil

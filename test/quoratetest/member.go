@@ -67,6 +67,7 @@ func (m *member) start() error {
 		m.disk.Remount(nil)
 		m.detached = false
 	}
+	m.disk.DropCache()
 	if err := m.writeBootID(); err != nil {
 		return err
 	}

@@ -79,11 +79,15 @@ func (d *Disk) FailWriteBack() (files int) {
 	return files
 }
 
-// DropCache removes the clean pages from the page cache. Reads then return what is on the disk.
+// DropCache removes the clean pages from the page cache. Reads then return what is on the disk. If no file is open,
+// the errors that no sync has reported are forgotten too, as when Linux removes their inodes from its memory.
 func (d *Disk) DropCache() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.root.eachFile((*inode).evict)
+	d.root.eachFile(func(n *inode) {
+		n.evict()
+		n.failed = n.failed && d.open > 0
+	})
 }
 
 // Contents returns a copy of all files below a directory, by their paths below it. It also works while the disk is frozen

@@ -15,9 +15,11 @@ type checkpointed struct {
 	recovery, start, high, compacted int64
 	// foreign is set if another release or program has written the files, or if this is unknown.
 	foreign bool
+	// killed is set if only the last process has crashed. The kernel has then kept everything that it wrote.
+	killed bool
 }
 
-var notCheckpointed = checkpointed{-1, -1, -1, -1, true}
+var notCheckpointed = checkpointed{-1, -1, -1, -1, true, false}
 
 // Recovered describes what was found when a log was loaded.
 type Recovered struct {

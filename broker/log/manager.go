@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
+	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
 // Replica identifies the log of a replica by the name of its partition and the id of its topic.
@@ -287,7 +288,7 @@ func (m *Manager) inherit(name Name) (clean bool, c checkpointed) {
 	// The offsets are not deleted from m.inherited, because m.write needs them until the log is in m.logs.
 	return m.clean, checkpointed{
 		recovery: take(recoveryPoints), start: take(logStarts), high: take(highWatermarks), compacted: take(compactedOffsets),
-		foreign: m.sums.began.Load().foreign,
+		foreign: m.sums.began.Load().foreign, killed: m.stop.Kind == metadatapb.StopKind_STOP_KIND_PROCESS_CRASH,
 	}
 }
 

@@ -188,8 +188,12 @@ func (ld *loader) recoverSegment(s *segment, next int64) (cut bool, err error) {
 	if err := s.finish(l.handles); err != nil {
 		return false, err
 	}
-	if ld.end < ld.checkpoint.recovery {
-		kept, ok, err := ld.salvage(s, next)
+	written, err := ld.writtenEnd(s, next, valid)
+	if err != nil {
+		return false, err
+	}
+	if ld.end < written {
+		kept, ok, err := ld.salvage(s, next, written)
 		if err != nil {
 			return false, err
 		}

@@ -1,0 +1,44 @@
+package log_test
+
+import (
+	"testing"
+
+	"github.com/quorate/quorate/broker/log"
+	"github.com/quorate/quorate/internal/env/faultenv"
+)
+
+// A kill tears only the last write. So a bad batch before a good one is damage, also if it was never synced, and the
+// records after it may be the only copy.
+func TestDamageOfUnsyncedRecordsAfterAKill(t *testing.T) {
+	for name, c := range map[string]struct {
+		how      faultenv.Damage
+		base, at int64
+		reboots  bool
+		end      int64
+		damaged  []log.Span
+	}{
+		"last segment":      {faultenv.FlipBit, 15, 2*oneBatch - 1, false, 20, []log.Span{{Start: 16, End: 17}}},
+		"older segment":     {faultenv.FlipBit, 5, 2*oneBatch - 1, false, 20, []log.Span{{Start: 6, End: 7}}},
+		"shortened segment": {faultenv.Shorten, 5, 3 * oneBatch, false, 20, []log.Span{{Start: 8, End: 10}}},
+		"missing segment":   {faultenv.Remove, 5, 0, false, 20, []log.Span{{Start: 5, End: 10}}},
+		"torn last write":   {faultenv.Shorten, 15, 5*oneBatch - 1, false, 19, nil},
+		"power loss":        {faultenv.FlipBit, 15, 2*oneBatch - 1, true, 16, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.config.Log.SegmentBytesMax, r.config.Log.KeepDamagedEnd = 5*oneBatch, true
+			r.start()
+			r.must(r.StopReported(3))
+			fill(t, r.open(foo0), 1, 20)
+			r.disk.Restart()
+			if r.damage(c.how, c.base, ".log", c.at)(); c.reboots {
+				r.boot("boot-2")
+			}
+			r.start()
+			l, _ := r.load(foo0)
+			if wantDamage(t, l, c.damaged...); l.LogEndOffset() != c.end {
+				t.Errorf("the log ends at %d, want %d", l.LogEndOffset(), c.end)
+			}
+		})
+	}
+}

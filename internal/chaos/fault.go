@@ -74,6 +74,9 @@ func (k Kind) DropsUnsynced() bool { return k.cutsPower() || k == DetachDisk || 
 
 func (k Kind) cutsPower() bool { return k == PowerOff || k == PowerLoss }
 
+// mayLoseLogs reports whether a node can come back from a fault with an empty directory.
+func (k Kind) mayLoseLogs() bool { return k == Wipe || k == CutTail || k == FlipByte }
+
 // damages reports whether a fault changes files that were synced.
 func (k Kind) damages() bool { return k == CutTail || k == FlipByte || k == Corrupt }
 

@@ -100,6 +100,9 @@ func (s Schedule) permits(r Round, outage bool) bool {
 		if e.Fault.Kind.DropsUnsynced() {
 			late = slices.ContainsFunc(r[:i], func(e Event) bool { return s.destroys(e.Fault) })
 		}
+		if e.Fault.Kind.DropsUnsynced() && s.hasRecords(e.Fault.Node) && slices.ContainsFunc(r, func(e Event) bool { return e.Fault.Kind.mayLoseLogs() }) {
+			return false // the node without logs could be the last one in an ISR, and only an operator could then elect another
+		}
 		if s.destroys(e.Fault) && (late || !replaceable) {
 			return false
 		}
@@ -119,8 +122,12 @@ func (s Schedule) permits(r Round, outage bool) bool {
 
 // destroys reports whether a fault can remove acknowledged records from a node.
 func (s Schedule) destroys(f Fault) bool {
-	isBroker := !s.isController(f.Node) || slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Controller && n.Broker })
-	return f.Kind == Wipe || f.Kind.damages() || f.Kind.DropsUnsynced() && isBroker && !s.Synced
+	return f.Kind == Wipe || f.Kind.damages() || f.Kind.DropsUnsynced() && s.hasRecords(f.Node) && !s.Synced
+}
+
+// hasRecords reports whether a node may be a broker.
+func (s Schedule) hasRecords(name string) bool {
+	return !s.isController(name) || slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Controller && n.Broker })
 }
 
 // affectedController returns the controller that other controllers may not reach during a fault, or "".

@@ -18,7 +18,7 @@ type Transition struct {
 var Steps = []Transition{
 	{"PartitionEpochBumpsOnEveryChange", eachChange(partitionEpochBumpsOnEveryChange)},
 	{"LeaderEpochBumpsOnEveryElection", eachChange(leaderEpochBumpsOnEveryElection)},
-	{"LeaderFromISROrELR", eachChange(leaderFromISROrELR)},
+	{"LeaderFromISROrELR", leaderFromISROrELR},
 	{"EpochsMonotonic", EpochsMonotonic},
 }
 
@@ -76,12 +76,25 @@ func leaderEpochBumpsOnEveryElection(old, new image.Partition) error {
 
 // leaderFromISROrELR checks that a new leader was in the ISR or the ELR. Only a partition that is marked as recovering
 // may have another leader.
-func leaderFromISROrELR(old, new image.Partition) error {
+func leaderFromISROrELR(old, new *image.Image) error {
+	for _, c := range image.Diff(old, new).Partitions {
+		if c.Old == nil || c.New == nil {
+			continue
+		}
+		_, damaged := old.Damage(c.ID, c.Old.Leader)
+		if err := leaderWasCandidate(*c.Old, *c.New, damaged && image.Contains(c.New.ISR, c.Old.Leader)); err != nil {
+			return fmt.Errorf("%v (%v → %v): %w", c.ID, *c.Old, *c.New, err)
+		}
+	}
+	return nil
+}
+
+func leaderWasCandidate(old, new image.Partition, leaderDamaged bool) error {
 	if new.Leader == image.NoBroker || new.Leader == old.Leader || new.Recovering {
 		return nil
 	}
-	// At the end of a reassignment, the new leader may join the ISR in the same record.
-	joined := image.Contains(new.ISR, new.Leader) && old.IsReassigning() && !new.IsReassigning()
+	// At the end of a reassignment, or if it replaces a damaged leader, the new leader may join the ISR in the same record.
+	joined := image.Contains(new.ISR, new.Leader) && (old.IsReassigning() && !new.IsReassigning() || leaderDamaged)
 	if !image.Contains(old.ISR, new.Leader) && !image.Contains(old.ELR, new.Leader) && !joined {
 		return fmt.Errorf("leader %v comes from outside ISR and ELR", new.Leader)
 	}

@@ -37,24 +37,26 @@ const retryPause = 200 * time.Millisecond
 // operator is a cluster together with the person who runs it. The operator makes changes during faults.
 type operator struct {
 	*quoratetest.Cluster
-	load    *workload
-	client  *client.Client
-	api     controllerpb.OperatorApiClient
-	draw    *rand.Rand
-	changes errgroup.Group
-	ctx     context.Context // limits the changes
-	cancel  context.CancelFunc
+	access   chaos.Access
+	observer *chaos.Observer
+	pace     *pace
+	client   *client.Client
+	api      controllerpb.OperatorApiClient
+	draw     *rand.Rand
+	changes  errgroup.Group
+	ctx      context.Context // limits the changes
+	cancel   context.CancelFunc
 
 	mu       sync.Mutex
 	replaced int // id of the controller that is being replaced, or 0
 }
 
-func newOperator(c *quoratetest.Cluster, w *workload, seed uint64) (*operator, error) {
-	active, err := client.New(client.Config{Network: w.access.Network, Controllers: w.access.Controllers, ClusterID: w.access.ClusterID})
+func newOperator(c *quoratetest.Cluster, a chaos.Access, seed uint64) (*operator, error) {
+	active, err := client.New(client.Config{Network: a.Network, Controllers: a.Controllers, ClusterID: a.ClusterID})
 	if err != nil {
 		return nil, err
 	}
-	o := &operator{Cluster: c, load: w, client: active, api: controllerpb.NewOperatorApiClient(active), draw: rand.New(rand.NewPCG(seed, 0))}
+	o := &operator{Cluster: c, access: a, observer: chaos.Observe(a), pace: newPace(), client: active, api: controllerpb.NewOperatorApiClient(active), draw: rand.New(rand.NewPCG(seed, 0))}
 	o.ctx, o.cancel = context.WithCancel(context.Background())
 	return o, nil
 }
@@ -63,10 +65,11 @@ func (o *operator) close() {
 	o.cancel()
 	_ = o.changes.Wait()
 	_ = o.client.Close()
+	o.observer.Stop()
 }
 
 // Access implements chaos.Cluster.
-func (o *operator) Access() chaos.Access { return o.load.access }
+func (o *operator) Access() chaos.Access { return o.access }
 
 // Nodes implements chaos.Cluster. A controller may end while it is being replaced, so it then counts as running.
 func (o *operator) Nodes(ctx context.Context) ([]chaos.Node, error) {
@@ -84,7 +87,7 @@ func (o *operator) Nodes(ctx context.Context) ([]chaos.Node, error) {
 // Inject implements chaos.Cluster. A change runs in the background. The end of all faults waits for it.
 func (o *operator) Inject(ctx context.Context, f chaos.Fault) error {
 	if f.Kind != chaos.Heal && f.Kind != chaos.Resume {
-		o.load.pace.burst()
+		o.pace.burst()
 	}
 	switch f.Kind {
 	case move, transfer, replace:
@@ -110,7 +113,7 @@ func (o *operator) settle(ctx context.Context) error {
 		if err != nil || slices.ContainsFunc(nodes, func(n chaos.Node) bool { return n.State == chaos.Ended }) {
 			return err // the round restarts the node, or fails
 		}
-		return completeISRs(o.load.observer.Image())
+		return completeISRs(o.observer.Image())
 	})
 }
 

@@ -34,8 +34,21 @@ const (
 	changeEvery = 3
 )
 
+// The flavours of clusters. The seed selects one.
+const (
+	// In a plain cluster, topics have no flush.messages, so at most one broker loses data in a round.
+	plainFlavour = 1
+	// In a synced cluster, all topics have flush.messages=1, and any set of nodes loses power.
+	syncedFlavour = 2
+	// In a storage cluster, faults can destroy the last copy of a record.
+	storageFlavour = 3
+	// flavours is the number of seeds after which the flavours repeat. Two of them are plain.
+	flavours = 4
+)
+
 // faults contains the kinds of faults of the simulation. Those that occur twice are twice as frequent.
-var faults = slices.Concat(chaos.Kinds, []chaos.Kind{chaos.Clock, chaos.Reorder, chaos.SlowNode, chaos.PowerLoss, chaos.PowerLoss, chaos.Cut})
+var faults = slices.Concat(chaos.Kinds, []chaos.Kind{chaos.Clock, chaos.Reorder, chaos.SlowNode, chaos.PowerLoss, chaos.PowerLoss, chaos.Cut,
+	chaos.PowerOff, chaos.DetachDisk, chaos.WriteError, chaos.Corrupt})
 
 // settings make rare events frequent: new segments, snapshots of the metadata, and changes of ISRs.
 var settings = map[string]string{
@@ -61,6 +74,8 @@ type Plan struct {
 	Rounds []chaos.Round `json:"rounds,omitempty"`
 }
 
+func (p Plan) flavour() uint64 { return max(p.Seed%flavours, plainFlavour) }
+
 func (p Plan) hasLongFaults() bool { return p.Seed%longEvery == 0 }
 
 func (p Plan) brokers() int {
@@ -75,19 +90,27 @@ func (p Plan) options() []quoratetest.Option {
 	if !p.hasLongFaults() {
 		maps.Copy(values, shortTimes)
 	}
-	options := []quoratetest.Option{quoratetest.Controllers(controllers), quoratetest.Brokers(p.brokers()), quoratetest.Latency(latencyMax)}
+	switch p.flavour() {
+	case syncedFlavour:
+		values["flush.messages"] = "1"
+	case storageFlavour:
+		maps.Copy(values, storageSettings)
+		if p.syncsInternalTopics() {
+			values["internal.topics.flush.messages"] = "1"
+		}
+		if !p.verifies() {
+			values["log.scrub.interval.ms"] = strconv.FormatInt(scrubPeriod.Milliseconds(), 10)
+		}
+	}
+	options := []quoratetest.Option{quoratetest.Seed(p.Seed), quoratetest.Controllers(controllers), quoratetest.Brokers(p.brokers()), quoratetest.Latency(latencyMax)}
 	for key, value := range values {
 		options = append(options, quoratetest.Set(key, value))
 	}
 	return options
 }
 
-// rounds returns the rounds of the plan.
-func (p Plan) rounds() []chaos.Round {
-	if p.Rounds != nil {
-		return p.Rounds
-	}
-	s := chaos.Schedule{Seed: p.Seed, Kinds: faults, Roles: []string{"leader:" + topic + "-0", "follower:" + topic + "-0", "leader:__consumer_offsets-0"}}
+func (p Plan) schedule() chaos.Schedule {
+	s := chaos.Schedule{Seed: p.Seed, Kinds: faults, Synced: p.flavour() == syncedFlavour, Roles: []string{"leader:" + topic + "-0", "follower:" + topic + "-0", "leader:__consumer_offsets-0"}}
 	if !p.hasLongFaults() {
 		s.FaultMax = shortFaultMax
 	}
@@ -97,9 +120,21 @@ func (p Plan) rounds() []chaos.Round {
 	for i := range controllers {
 		s.Nodes = append(s.Nodes, chaos.Node{ID: firstController + i, Controller: true})
 	}
-	draw := rand.New(rand.NewPCG(p.Seed, roundsPerCluster))
+	return s
+}
+
+// rounds returns the rounds of the plan.
+func (p Plan) rounds() []chaos.Round {
+	if p.Rounds != nil {
+		return p.Rounds
+	}
+	s, draw := p.schedule(), rand.New(rand.NewPCG(p.Seed, roundsPerCluster))
 	var rounds []chaos.Round
 	for n := range roundsPerCluster {
+		if p.flavour() == storageFlavour {
+			rounds = append(rounds, storageDraw{draw, p}.round())
+			continue
+		}
 		round := s.Round(n)
 		if draw.IntN(blackoutEvery) == 0 {
 			round = drawBlackout(draw)

@@ -24,10 +24,10 @@ const (
 	// finishMax limits the time of the checks at the end of a run.
 	finishMax = 2 * time.Minute
 
-	topic      = "orders" // all clients without transactions write to it
-	copies     = "copies" // receives a copy of each record of topic
-	group      = "readers"
-	partitions = 2 // of both topics
+	topic       = "orders" // all clients without transactions write to it
+	copiesTopic = "copies" // receives a copy of each record of topic
+	group       = "readers"
+	partitions  = 2 // of both topics
 )
 
 // Result describes one run.
@@ -61,37 +61,60 @@ func Run(t *testing.T, p Plan, r *Result) {
 func (r *Result) run(t *testing.T, p Plan) error {
 	c := quoratetest.New(t, p.options()...)
 	defer func() { r.Faults["lost write"], r.Faults["torn write"] = c.LostWrites() }()
-	c.CreateTopic(topic, partitions)
-	c.CreateTopic(copies, partitions)
 	access, release, err := c.Access().Share()
 	if err != nil {
 		return err
 	}
 	defer release()
-	w, err := startWorkload(access, p.Seed)
-	if err != nil {
-		return err
-	}
-	defer w.stop()
-	o, err := newOperator(c, w, p.Seed)
+	o, err := newOperator(c, access, p.Seed)
 	if err != nil {
 		return err
 	}
 	defer o.close()
+	w, err := p.start(t.Context(), o)
+	if err != nil {
+		return err
+	}
+	defer w.stop()
+	if s, ok := w.(*storage); ok {
+		defer func() { r.Faults["record without a good copy"] = s.lost }()
+	}
 	for n, round := range p.rounds() {
 		r.Rounds++
 		wait := time.After(roundMin)
-		injected, err := round.Run(t.Context(), o, recoveryMax)
+		injected, err := round.Run(t.Context(), w, recoveryMax)
 		r.count(injected)
 		if err == nil {
 			err = w.check(t.Context())
 		}
-		if err = errors.Join(w.observer.Err(), w.consumers.Err(), err); err != nil {
+		if err = errors.Join(o.observer.Err(), w.err(), err); err != nil {
 			return fmt.Errorf("round %d: %w", n, err)
 		}
 		<-wait
 	}
-	return w.finish(t.Context())
+	ctx, cancel := context.WithTimeout(t.Context(), finishMax)
+	defer cancel()
+	return errors.Join(w.finish(ctx), o.observer.CatchUp(ctx), o.observer.Err())
+}
+
+// users is a cluster with its clients and its operator.
+type users interface {
+	chaos.Cluster
+	// check checks the cluster after a round, and finish after the last one. err returns what the clients have noticed.
+	check(ctx context.Context) error
+	finish(ctx context.Context) error
+	err() error
+	stop()
+}
+
+// start creates the topics and starts the clients.
+func (p Plan) start(ctx context.Context, o *operator) (users, error) {
+	if p.flavour() != storageFlavour {
+		return startWorkload(o, p.Seed)
+	}
+	ctx, cancel := context.WithTimeout(ctx, recoveryMax)
+	defer cancel()
+	return startStorage(ctx, o, p)
 }
 
 // count adds the faults of a round to the result.
@@ -108,11 +131,9 @@ func (r *Result) count(round []chaos.Injected) {
 	}
 }
 
-// workload are the clients of a cluster. They check what they observe.
+// workload are the clients of a cluster whose faults must lose nothing. They check what they observe.
 type workload struct {
-	access    chaos.Access
-	pace      *pace
-	observer  *chaos.Observer
+	*operator
 	admins    *chaos.Admins
 	consumers *chaos.Consumers
 	pipeline  *chaos.Pipeline
@@ -121,11 +142,13 @@ type workload struct {
 	ends      map[int32]int64 // end of what was checked, by partition
 }
 
-func startWorkload(a chaos.Access, seed uint64) (*workload, error) {
-	w := &workload{access: a, pace: newPace(), observer: chaos.Observe(a), ends: map[int32]int64{}}
+func startWorkload(o *operator, seed uint64) (*workload, error) {
+	o.CreateTopic(topic, partitions)
+	o.CreateTopic(copiesTopic, partitions)
+	w, a := &workload{operator: o, ends: map[int32]int64{}}, o.access
 	a.Pace = w.pace.wait
 	w.consumers = chaos.StartConsumers(a, topic, group, 2)
-	w.pipeline = chaos.StartPipeline(a, topic, copies, 1)
+	w.pipeline = chaos.StartPipeline(a, topic, copiesTopic, 1)
 	var err error
 	if w.admins, err = chaos.StartAdmins(a, 2, seed); err == nil {
 		w.producers, err = chaos.StartProducers(a, topic, chaos.ProducerOptions{Idempotent: 1, Plain: 1, Pause: 50 * time.Millisecond})
@@ -161,20 +184,19 @@ func (w *workload) check(ctx context.Context) error {
 	}
 	err = w.access.CheckReplicas(ctx, topic, acks[w.checked:], from)
 	w.checked, w.ends = len(acks), ends
-	return errors.Join(err, w.consumers.CheckOffsets(ctx))
+	return errors.Join(err, w.consumers.CheckOffsets(ctx), w.awaitHealth(ctx))
 }
 
 // finish stops the clients and checks what needs the complete history.
 func (w *workload) finish(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, finishMax)
-	defer cancel()
 	w.admins.Stop()
 	w.producers.Stop()
 	w.pace.hurry(finishMax)
 	acks := w.producers.Acks()
-	return errors.Join(w.admins.Err(), w.access.CheckReplicas(ctx, topic, acks, nil), w.consumers.Finish(ctx, acks), w.pipeline.Finish(ctx),
-		w.observer.CatchUp(ctx), w.observer.Err())
+	return errors.Join(w.admins.Err(), w.access.CheckReplicas(ctx, topic, acks, nil), w.consumers.Finish(ctx, acks), w.pipeline.Finish(ctx))
 }
+
+func (w *workload) err() error { return w.consumers.Err() }
 
 func (w *workload) stop() {
 	if w.producers != nil {
@@ -185,5 +207,4 @@ func (w *workload) stop() {
 	}
 	w.pipeline.Stop()
 	w.consumers.Stop()
-	w.observer.Stop()
 }

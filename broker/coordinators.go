@@ -16,6 +16,7 @@ import (
 	"github.com/quorate/quorate/broker/transactions"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/security/certs"
+	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
 // loadBytes is how much of a log a coordinator reads at once while it loads its state.
@@ -40,6 +41,16 @@ func (b *Broker) newTransactions() *transactions.Manager {
 		},
 		WriteMarker: func(ctx context.Context, id image.PartitionID, m log.Marker, reply func(error)) {
 			b.kafka.WriteMarker(ctx, id, m, reply)
+		},
+		LedLog: func(id image.PartitionID) *log.Log {
+			if r, err := b.replicas.Get(id); err == nil && r.Leads() {
+				return r.Log()
+			}
+			return nil
+		},
+		CommittedOffset: func(ctx context.Context) (image.MetadataOffset, error) {
+			r, err := controllerpb.NewReaderApiClient(b.client).DescribeFeatures(ctx, &controllerpb.DescribeFeaturesRequest{})
+			return image.MetadataOffset(r.GetMetadataOffset()), err
 		},
 		Connect: func(id image.BrokerID) (grpc.ClientConnInterface, error) {
 			address, ok := activeAddress(b.newest.Image(), id)

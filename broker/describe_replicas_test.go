@@ -67,6 +67,7 @@ func TestDescribeReplicas(t *testing.T) {
 			want := &brokerpb.HeldReplica{
 				TopicId: metadatatest.TopicID(1).Bytes(), Role: role, HighWatermark: 3, LogEndOffset: 3, LastEpoch: proto.Int32(0),
 				SizeBytes: int64(len(batch)), IdleMs: got.IdleMs, LastGrownMs: got.LastGrownMs,
+				LogEnd: &controllerpb.LogEnd{EndOffset: 3, HighWatermark: 3, Epochs: []int32{0}, EpochStartOffsets: []int64{0}},
 			}
 			if !proto.Equal(got, want) {
 				t.Errorf("broker %v: %v, want %v", b.cfg.ID, got, want)

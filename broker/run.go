@@ -139,6 +139,7 @@ func (b *Broker) serve(s *stages, ls listeners) {
 	s.work.run(func(ctx context.Context) { b.replicas.ReportDeletions(ctx, b.reportDeletions) })
 	s.work.run(func(ctx context.Context) { b.replicas.ReportLogEnds(ctx, b.reportLogEnds) })
 	s.groups.run(b.coordinate)
+	s.groups.run(func(ctx context.Context) { b.transactions.EndLostTransactions(ctx, b.applied.Watch) })
 	s.clients.run(func(ctx context.Context) {
 		if err := b.kafka.Run(ctx, ls.clients...); err != nil {
 			b.fail("client listener", err)

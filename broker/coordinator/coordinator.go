@@ -213,6 +213,12 @@ func (c *Coordinator[M]) Unavailable() (loading, failed int) {
 	return loading, failed
 }
 
+// LeadsSince reports whether the coordinator runs a partition in this leader epoch or a later one.
+func (c *Coordinator[M]) LeadsSince(index int32, epoch image.LeaderEpoch) bool {
+	p := c.find(index)
+	return p != nil && p.epoch >= epoch
+}
+
 // View returns the replicated state of a partition. The caller must not change it. The error is NOT_COORDINATOR or
 // COORDINATOR_LOAD_IN_PROGRESS.
 func (c *Coordinator[M]) View(index int32) (M, error) {

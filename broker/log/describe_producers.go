@@ -29,14 +29,18 @@ func (l *Log) Producers() ([]Producer, error) {
 	}
 	list := make([]Producer, 0, len(l.producers.byID))
 	for id, e := range l.producers.byID {
-		p := Producer{ID: id, Epoch: e.epoch, LastSequence: noSequence, LastMs: e.lastMs, CoordinatorEpoch: e.coordinator, TransactionStart: e.transaction}
-		if e.count > 0 {
-			p.LastSequence = e.batches[e.count-1].lastSequence
-		}
-		list = append(list, p)
+		list = append(list, e.describe(id))
 	}
 	slices.SortFunc(list, func(a, b Producer) int { return cmp.Compare(a.ID, b.ID) })
 	return list, nil
+}
+
+func (e *producerEntry) describe(id int64) Producer {
+	p := Producer{ID: id, Epoch: e.epoch, LastSequence: noSequence, LastMs: e.lastMs, CoordinatorEpoch: e.coordinator, TransactionStart: e.transaction}
+	if e.count > 0 {
+		p.LastSequence = e.batches[e.count-1].lastSequence
+	}
+	return p
 }
 
 // TransactionAge returns the age of the oldest open transaction, or 0 if there is none. After a restart, the age may

@@ -206,8 +206,7 @@ func judgeStop(marker bool, epoch image.BrokerEpoch, before life, ran bool, boot
 	case before.IOError:
 		stop.Kind = metadatapb.StopKind_STOP_KIND_MACHINE_CRASH
 	case before.BootID == "" || boot == "":
-	case before.BootID == boot && before.MountID != mount && (before.MountID == "" || mount == ""):
-	case before.BootID == boot && before.MountID == mount:
+	case before.BootID == boot && (before.MountID == mount || before.MountID == ""): // earlier releases record no mount
 		stop.Kind = metadatapb.StopKind_STOP_KIND_PROCESS_CRASH
 	default:
 		stop.Kind = metadatapb.StopKind_STOP_KIND_MACHINE_CRASH

@@ -61,6 +61,29 @@ func TestStopKind(t *testing.T) {
 			r.disk.Restart()
 		}, log.Stop{Kind: processCrash, PreviousBrokerEpoch: -1}},
 		{"machine crash", func(r *rig) { r.start(); r.must(r.StopReported(2)); r.boot("boot-2") }, log.Stop{Kind: machineCrash, PreviousBrokerEpoch: 2, BeforeShutdown: true}},
+		{"mounted again in the same boot", func(r *rig) {
+			r.start()
+			r.must(r.StopReported(2))
+			r.disk.Detach()
+			r.disk.Remount(nil)
+			r.boot("boot-1") // the simulated /proc is on the same disk
+		}, log.Stop{Kind: machineCrash, PreviousBrokerEpoch: 2, BeforeShutdown: true}},
+		{"an I/O error in the same mount", func(r *rig) {
+			r.start()
+			r.must(r.StopReported(2))
+			l, err := r.Open(foo0, log.DefaultLogConfig())
+			r.must(err)
+			r.must(l.TruncateFullyAndStartAt(1))
+			marker, _ := log.Marker{}.Batch(began)
+			_, err = l.Append(marker, 0)
+			r.must(err)
+			r.disk.FailWriteBack()
+			if l.Flush() == nil {
+				r.t.Fatal("the sync has not failed")
+			}
+			r.must(r.RecordShutdown())
+			r.disk.Restart()
+		}, log.Stop{Kind: machineCrash, PreviousBrokerEpoch: 2}},
 		{"no boot id", func(r *rig) {
 			r.must(r.disk.RemoveAll("/proc"))
 			r.start()

@@ -31,6 +31,7 @@ func (b producerBatch) firstOffset() int64 { return b.lastOffset - int64(b.offse
 type producerEntry struct {
 	epoch   int16
 	count   uint8 // number of remembered batches
+	suspect bool  // the marker of the open transaction may be lost; see [Log.SuspectTransactions]
 	batches [producerWindow]producerBatch
 	// lastMs is the broker's time, in milliseconds, at which the newest batch was appended.
 	lastMs int64
@@ -88,6 +89,8 @@ func (p *producers) check(next ProduceBatch, hadRecords bool) (old producerBatch
 	case known && epoch < e.epoch:
 		return producerBatch{}, false, refuse(ErrInvalidProducerEpoch,
 			"producer %d has epoch %d; a producer of epoch %d has written already", id, epoch, e.epoch)
+	case known && epoch > e.epoch && e.suspect:
+		return producerBatch{}, false, refuse(ErrNotVerified, "the previous transaction of producer %d is still open: send the record batch again", id)
 	case next.own:
 		return producerBatch{}, false, nil
 	case known && epoch == e.epoch && e.count > 0:

@@ -104,6 +104,6 @@ func (p *producers) finish(e *producerEntry, b recordbatch.Batch) (t transaction
 	delete(p.verifying, m.ProducerID)
 	e.coordinator = m.CoordinatorEpoch
 	t = transaction{producerID: m.ProducerID, first: e.transaction, last: b.LastOffset(), aborted: !m.Commit}
-	e.transaction = noOffset
+	e.transaction, e.suspect = noOffset, false
 	return t, t.first != noOffset
 }

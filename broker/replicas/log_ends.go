@@ -153,6 +153,12 @@ func (r *Replica) logEnd() *controllerpb.LogEnd {
 	_, high, end := r.partitionLog.Offsets()
 	doubt := r.deps.doubts.get(r.id)
 	out := &controllerpb.LogEnd{EndOffset: end, HighWatermark: max(high, doubt.High), Unusable: doubt.Foreign}
+	for _, span := range r.partitionLog.Damaged() {
+		out.Damaged = true
+		if span.End >= end {
+			out.DamagedEnd = max(0, end-span.Start)
+		}
+	}
 	epochs := slices.DeleteFunc(r.partitionLog.Epochs(), func(e log.EpochEntry) bool { return e.StartOffset >= end })
 	for _, e := range epochs[max(0, len(epochs)-logend.EpochsMax):] {
 		out.Epochs, out.EpochStartOffsets = append(out.Epochs, int32(e.Epoch)), append(out.EpochStartOffsets, e.StartOffset)

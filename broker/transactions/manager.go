@@ -35,8 +35,12 @@ type Config struct {
 	Connect func(id image.BrokerID) (grpc.ClientConnInterface, error)
 	// NextProducerID returns a new producer id.
 	NextProducerID func(ctx context.Context) (int64, error)
-	Now            func() time.Time
-	Logger         *slog.Logger
+	// LedLog returns the log of a partition if this broker leads it, otherwise nil. CommittedOffset returns the newest
+	// committed offset of the metadata log. Only [Manager.EndLostTransactions] and its requests need them.
+	LedLog          func(id image.PartitionID) *log.Log
+	CommittedOffset func(ctx context.Context) (image.MetadataOffset, error)
+	Now             func() time.Time
+	Logger          *slog.Logger
 }
 
 // Metadata provides the cluster metadata.

@@ -23,6 +23,7 @@ var grpcRights = map[string]Rights{
 	brokerpb.RepairApi_ReadCopy_FullMethodName:                {Brokers: true},
 	brokerpb.ReplicaApi_Fetch_FullMethodName:                  {Brokers: true},
 	brokerpb.TransactionApi_WriteMarkers_FullMethodName:       {Brokers: true},
+	brokerpb.TransactionApi_FindOutcomes_FullMethodName:       {Brokers: true},
 	brokerpb.TransactionApi_AddPartitions_FullMethodName:      {Brokers: true},
 
 	// Brokers create the internal topics on their own behalf.

@@ -1042,6 +1042,191 @@ func (x *CopyFailure) GetReason() string {
 	return ""
 }
 
+type FindOutcomesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 5,000.
+	Transactions []*OpenTransaction `protobuf:"bytes,1,rep,name=transactions,proto3" json:"transactions,omitempty"`
+	// The partitions of __transaction_state that the receiver leads.
+	Coordinators []int32 `protobuf:"varint,2,rep,packed,name=coordinators,proto3" json:"coordinators,omitempty"`
+	// The receiver waits for this offset, and then needs the newest leader epoch of each coordinator.
+	MetadataOffset int64 `protobuf:"varint,3,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *FindOutcomesRequest) Reset() {
+	*x = FindOutcomesRequest{}
+	mi := &file_broker_v1_broker_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindOutcomesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindOutcomesRequest) ProtoMessage() {}
+
+func (x *FindOutcomesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_v1_broker_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindOutcomesRequest.ProtoReflect.Descriptor instead.
+func (*FindOutcomesRequest) Descriptor() ([]byte, []int) {
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *FindOutcomesRequest) GetTransactions() []*OpenTransaction {
+	if x != nil {
+		return x.Transactions
+	}
+	return nil
+}
+
+func (x *FindOutcomesRequest) GetCoordinators() []int32 {
+	if x != nil {
+		return x.Coordinators
+	}
+	return nil
+}
+
+func (x *FindOutcomesRequest) GetMetadataOffset() int64 {
+	if x != nil {
+		return x.MetadataOffset
+	}
+	return 0
+}
+
+type OpenTransaction struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ProducerId    int64                  `protobuf:"varint,1,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
+	ProducerEpoch int32                  `protobuf:"varint,2,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
+	Topic         string                 `protobuf:"bytes,3,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition     int32                  `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
+	// Timestamp of the transaction's first batch in the partition, or -1.
+	FirstTimestamp int64 `protobuf:"varint,5,opt,name=first_timestamp,json=firstTimestamp,proto3" json:"first_timestamp,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *OpenTransaction) Reset() {
+	*x = OpenTransaction{}
+	mi := &file_broker_v1_broker_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenTransaction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenTransaction) ProtoMessage() {}
+
+func (x *OpenTransaction) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_v1_broker_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenTransaction.ProtoReflect.Descriptor instead.
+func (*OpenTransaction) Descriptor() ([]byte, []int) {
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *OpenTransaction) GetProducerId() int64 {
+	if x != nil {
+		return x.ProducerId
+	}
+	return 0
+}
+
+func (x *OpenTransaction) GetProducerEpoch() int32 {
+	if x != nil {
+		return x.ProducerEpoch
+	}
+	return 0
+}
+
+func (x *OpenTransaction) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *OpenTransaction) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *OpenTransaction) GetFirstTimestamp() int64 {
+	if x != nil {
+		return x.FirstTimestamp
+	}
+	return 0
+}
+
+type FindOutcomesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For each transaction of the request: 0 unknown, 1 running, 2 committed, 3 aborted.
+	Outcomes      []int32 `protobuf:"varint,1,rep,packed,name=outcomes,proto3" json:"outcomes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindOutcomesResponse) Reset() {
+	*x = FindOutcomesResponse{}
+	mi := &file_broker_v1_broker_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindOutcomesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindOutcomesResponse) ProtoMessage() {}
+
+func (x *FindOutcomesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_broker_v1_broker_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindOutcomesResponse.ProtoReflect.Descriptor instead.
+func (*FindOutcomesResponse) Descriptor() ([]byte, []int) {
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *FindOutcomesResponse) GetOutcomes() []int32 {
+	if x != nil {
+		return x.Outcomes
+	}
+	return nil
+}
+
 type WriteMarkersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Markers       []*TransactionMarker   `protobuf:"bytes,1,rep,name=markers,proto3" json:"markers,omitempty"`
@@ -1051,7 +1236,7 @@ type WriteMarkersRequest struct {
 
 func (x *WriteMarkersRequest) Reset() {
 	*x = WriteMarkersRequest{}
-	mi := &file_broker_v1_broker_proto_msgTypes[12]
+	mi := &file_broker_v1_broker_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1063,7 +1248,7 @@ func (x *WriteMarkersRequest) String() string {
 func (*WriteMarkersRequest) ProtoMessage() {}
 
 func (x *WriteMarkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_v1_broker_proto_msgTypes[12]
+	mi := &file_broker_v1_broker_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1076,7 +1261,7 @@ func (x *WriteMarkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkersRequest.ProtoReflect.Descriptor instead.
 func (*WriteMarkersRequest) Descriptor() ([]byte, []int) {
-	return file_broker_v1_broker_proto_rawDescGZIP(), []int{12}
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WriteMarkersRequest) GetMarkers() []*TransactionMarker {
@@ -1104,7 +1289,7 @@ type TransactionMarker struct {
 
 func (x *TransactionMarker) Reset() {
 	*x = TransactionMarker{}
-	mi := &file_broker_v1_broker_proto_msgTypes[13]
+	mi := &file_broker_v1_broker_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1116,7 +1301,7 @@ func (x *TransactionMarker) String() string {
 func (*TransactionMarker) ProtoMessage() {}
 
 func (x *TransactionMarker) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_v1_broker_proto_msgTypes[13]
+	mi := &file_broker_v1_broker_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1129,7 +1314,7 @@ func (x *TransactionMarker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionMarker.ProtoReflect.Descriptor instead.
 func (*TransactionMarker) Descriptor() ([]byte, []int) {
-	return file_broker_v1_broker_proto_rawDescGZIP(), []int{13}
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TransactionMarker) GetProducerId() int64 {
@@ -1191,7 +1376,7 @@ type WriteMarkersResponse struct {
 
 func (x *WriteMarkersResponse) Reset() {
 	*x = WriteMarkersResponse{}
-	mi := &file_broker_v1_broker_proto_msgTypes[14]
+	mi := &file_broker_v1_broker_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1203,7 +1388,7 @@ func (x *WriteMarkersResponse) String() string {
 func (*WriteMarkersResponse) ProtoMessage() {}
 
 func (x *WriteMarkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_v1_broker_proto_msgTypes[14]
+	mi := &file_broker_v1_broker_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1216,7 +1401,7 @@ func (x *WriteMarkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteMarkersResponse.ProtoReflect.Descriptor instead.
 func (*WriteMarkersResponse) Descriptor() ([]byte, []int) {
-	return file_broker_v1_broker_proto_rawDescGZIP(), []int{14}
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WriteMarkersResponse) GetErrorCodes() []int32 {
@@ -1244,7 +1429,7 @@ type AddPartitionsRequest struct {
 
 func (x *AddPartitionsRequest) Reset() {
 	*x = AddPartitionsRequest{}
-	mi := &file_broker_v1_broker_proto_msgTypes[15]
+	mi := &file_broker_v1_broker_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1441,7 @@ func (x *AddPartitionsRequest) String() string {
 func (*AddPartitionsRequest) ProtoMessage() {}
 
 func (x *AddPartitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_v1_broker_proto_msgTypes[15]
+	mi := &file_broker_v1_broker_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1454,7 @@ func (x *AddPartitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPartitionsRequest.ProtoReflect.Descriptor instead.
 func (*AddPartitionsRequest) Descriptor() ([]byte, []int) {
-	return file_broker_v1_broker_proto_rawDescGZIP(), []int{15}
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AddPartitionsRequest) GetTransactionalId() string {
@@ -1331,7 +1516,7 @@ type TransactionTopic struct {
 
 func (x *TransactionTopic) Reset() {
 	*x = TransactionTopic{}
-	mi := &file_broker_v1_broker_proto_msgTypes[16]
+	mi := &file_broker_v1_broker_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1528,7 @@ func (x *TransactionTopic) String() string {
 func (*TransactionTopic) ProtoMessage() {}
 
 func (x *TransactionTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_v1_broker_proto_msgTypes[16]
+	mi := &file_broker_v1_broker_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1541,7 @@ func (x *TransactionTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionTopic.ProtoReflect.Descriptor instead.
 func (*TransactionTopic) Descriptor() ([]byte, []int) {
-	return file_broker_v1_broker_proto_rawDescGZIP(), []int{16}
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TransactionTopic) GetName() string {
@@ -1383,7 +1568,7 @@ type AddPartitionsResponse struct {
 
 func (x *AddPartitionsResponse) Reset() {
 	*x = AddPartitionsResponse{}
-	mi := &file_broker_v1_broker_proto_msgTypes[17]
+	mi := &file_broker_v1_broker_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1395,7 +1580,7 @@ func (x *AddPartitionsResponse) String() string {
 func (*AddPartitionsResponse) ProtoMessage() {}
 
 func (x *AddPartitionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_broker_v1_broker_proto_msgTypes[17]
+	mi := &file_broker_v1_broker_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1408,7 +1593,7 @@ func (x *AddPartitionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddPartitionsResponse.ProtoReflect.Descriptor instead.
 func (*AddPartitionsResponse) Descriptor() ([]byte, []int) {
-	return file_broker_v1_broker_proto_rawDescGZIP(), []int{17}
+	return file_broker_v1_broker_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AddPartitionsResponse) GetErrorCode() int32 {
@@ -1519,7 +1704,20 @@ const file_broker_v1_broker_proto_rawDesc = "" +
 	"topic_name\x18\x01 \x01(\tR\ttopicName\x12\x1b\n" +
 	"\tleader_id\x18\x02 \x01(\x05R\bleaderId\x12\x19\n" +
 	"\bsince_ms\x18\x03 \x01(\x03R\asinceMs\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"U\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xaa\x01\n" +
+	"\x13FindOutcomesRequest\x12F\n" +
+	"\ftransactions\x18\x01 \x03(\v2\".quorate.broker.v1.OpenTransactionR\ftransactions\x12\"\n" +
+	"\fcoordinators\x18\x02 \x03(\x05R\fcoordinators\x12'\n" +
+	"\x0fmetadata_offset\x18\x03 \x01(\x03R\x0emetadataOffset\"\xb6\x01\n" +
+	"\x0fOpenTransaction\x12\x1f\n" +
+	"\vproducer_id\x18\x01 \x01(\x03R\n" +
+	"producerId\x12%\n" +
+	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch\x12\x14\n" +
+	"\x05topic\x18\x03 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x04 \x01(\x05R\tpartition\x12'\n" +
+	"\x0ffirst_timestamp\x18\x05 \x01(\x03R\x0efirstTimestamp\"2\n" +
+	"\x14FindOutcomesResponse\x12\x1a\n" +
+	"\boutcomes\x18\x01 \x03(\x05R\boutcomes\"U\n" +
 	"\x13WriteMarkersRequest\x12>\n" +
 	"\amarkers\x18\x01 \x03(\v2$.quorate.broker.v1.TransactionMarkerR\amarkers\"\x8a\x02\n" +
 	"\x11TransactionMarker\x12\x1f\n" +
@@ -1560,10 +1758,11 @@ const file_broker_v1_broker_proto_rawDesc = "" +
 	"ReplicaApi\x12\\\n" +
 	"\x05Fetch\x12&.quorate.broker.v1.ReplicaFetchRequest\x1a'.quorate.broker.v1.ReplicaFetchResponse(\x010\x012\x7f\n" +
 	"\x10ReplicaStatusApi\x12k\n" +
-	"\x10DescribeReplicas\x12*.quorate.broker.v1.DescribeReplicasRequest\x1a+.quorate.broker.v1.DescribeReplicasResponse2\xd5\x01\n" +
+	"\x10DescribeReplicas\x12*.quorate.broker.v1.DescribeReplicasRequest\x1a+.quorate.broker.v1.DescribeReplicasResponse2\xb6\x02\n" +
 	"\x0eTransactionApi\x12_\n" +
 	"\fWriteMarkers\x12&.quorate.broker.v1.WriteMarkersRequest\x1a'.quorate.broker.v1.WriteMarkersResponse\x12b\n" +
-	"\rAddPartitions\x12'.quorate.broker.v1.AddPartitionsRequest\x1a(.quorate.broker.v1.AddPartitionsResponseB5Z3github.com/quorate/quorate/proto/broker/v1;brokerpbb\x06proto3"
+	"\rAddPartitions\x12'.quorate.broker.v1.AddPartitionsRequest\x1a(.quorate.broker.v1.AddPartitionsResponse\x12_\n" +
+	"\fFindOutcomes\x12&.quorate.broker.v1.FindOutcomesRequest\x1a'.quorate.broker.v1.FindOutcomesResponseB5Z3github.com/quorate/quorate/proto/broker/v1;brokerpbb\x06proto3"
 
 var (
 	file_broker_v1_broker_proto_rawDescOnce sync.Once
@@ -1578,7 +1777,7 @@ func file_broker_v1_broker_proto_rawDescGZIP() []byte {
 }
 
 var file_broker_v1_broker_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_broker_v1_broker_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_broker_v1_broker_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_broker_v1_broker_proto_goTypes = []any{
 	(ReplicaRole)(0),                 // 0: quorate.broker.v1.ReplicaRole
 	(*ReplicaFetchRequest)(nil),      // 1: quorate.broker.v1.ReplicaFetchRequest
@@ -1593,44 +1792,50 @@ var file_broker_v1_broker_proto_goTypes = []any{
 	(*HeldReplica)(nil),              // 10: quorate.broker.v1.HeldReplica
 	(*LogFailure)(nil),               // 11: quorate.broker.v1.LogFailure
 	(*CopyFailure)(nil),              // 12: quorate.broker.v1.CopyFailure
-	(*WriteMarkersRequest)(nil),      // 13: quorate.broker.v1.WriteMarkersRequest
-	(*TransactionMarker)(nil),        // 14: quorate.broker.v1.TransactionMarker
-	(*WriteMarkersResponse)(nil),     // 15: quorate.broker.v1.WriteMarkersResponse
-	(*AddPartitionsRequest)(nil),     // 16: quorate.broker.v1.AddPartitionsRequest
-	(*TransactionTopic)(nil),         // 17: quorate.broker.v1.TransactionTopic
-	(*AddPartitionsResponse)(nil),    // 18: quorate.broker.v1.AddPartitionsResponse
-	(*v1.Error)(nil),                 // 19: quorate.controller.v1.Error
-	(*v1.LogEnd)(nil),                // 20: quorate.controller.v1.LogEnd
+	(*FindOutcomesRequest)(nil),      // 13: quorate.broker.v1.FindOutcomesRequest
+	(*OpenTransaction)(nil),          // 14: quorate.broker.v1.OpenTransaction
+	(*FindOutcomesResponse)(nil),     // 15: quorate.broker.v1.FindOutcomesResponse
+	(*WriteMarkersRequest)(nil),      // 16: quorate.broker.v1.WriteMarkersRequest
+	(*TransactionMarker)(nil),        // 17: quorate.broker.v1.TransactionMarker
+	(*WriteMarkersResponse)(nil),     // 18: quorate.broker.v1.WriteMarkersResponse
+	(*AddPartitionsRequest)(nil),     // 19: quorate.broker.v1.AddPartitionsRequest
+	(*TransactionTopic)(nil),         // 20: quorate.broker.v1.TransactionTopic
+	(*AddPartitionsResponse)(nil),    // 21: quorate.broker.v1.AddPartitionsResponse
+	(*v1.Error)(nil),                 // 22: quorate.controller.v1.Error
+	(*v1.LogEnd)(nil),                // 23: quorate.controller.v1.LogEnd
 }
 var file_broker_v1_broker_proto_depIdxs = []int32{
 	2,  // 0: quorate.broker.v1.ReplicaFetchRequest.partitions:type_name -> quorate.broker.v1.FetchPartition
 	3,  // 1: quorate.broker.v1.ReplicaFetchRequest.forgotten:type_name -> quorate.broker.v1.ForgottenPartition
-	19, // 2: quorate.broker.v1.ReplicaFetchResponse.error:type_name -> quorate.controller.v1.Error
+	22, // 2: quorate.broker.v1.ReplicaFetchResponse.error:type_name -> quorate.controller.v1.Error
 	5,  // 3: quorate.broker.v1.ReplicaFetchResponse.partitions:type_name -> quorate.broker.v1.FetchedPartition
-	19, // 4: quorate.broker.v1.FetchedPartition.error:type_name -> quorate.controller.v1.Error
+	22, // 4: quorate.broker.v1.FetchedPartition.error:type_name -> quorate.controller.v1.Error
 	6,  // 5: quorate.broker.v1.FetchedPartition.diverging:type_name -> quorate.broker.v1.EpochEndOffset
 	8,  // 6: quorate.broker.v1.DescribeReplicasRequest.partitions:type_name -> quorate.broker.v1.ReplicaPartition
 	10, // 7: quorate.broker.v1.DescribeReplicasResponse.replicas:type_name -> quorate.broker.v1.HeldReplica
-	19, // 8: quorate.broker.v1.HeldReplica.error:type_name -> quorate.controller.v1.Error
+	22, // 8: quorate.broker.v1.HeldReplica.error:type_name -> quorate.controller.v1.Error
 	0,  // 9: quorate.broker.v1.HeldReplica.role:type_name -> quorate.broker.v1.ReplicaRole
 	12, // 10: quorate.broker.v1.HeldReplica.copy_failure:type_name -> quorate.broker.v1.CopyFailure
-	20, // 11: quorate.broker.v1.HeldReplica.log_end:type_name -> quorate.controller.v1.LogEnd
+	23, // 11: quorate.broker.v1.HeldReplica.log_end:type_name -> quorate.controller.v1.LogEnd
 	11, // 12: quorate.broker.v1.HeldReplica.log_failure:type_name -> quorate.broker.v1.LogFailure
-	14, // 13: quorate.broker.v1.WriteMarkersRequest.markers:type_name -> quorate.broker.v1.TransactionMarker
-	17, // 14: quorate.broker.v1.AddPartitionsRequest.topics:type_name -> quorate.broker.v1.TransactionTopic
-	1,  // 15: quorate.broker.v1.ReplicaApi.Fetch:input_type -> quorate.broker.v1.ReplicaFetchRequest
-	7,  // 16: quorate.broker.v1.ReplicaStatusApi.DescribeReplicas:input_type -> quorate.broker.v1.DescribeReplicasRequest
-	13, // 17: quorate.broker.v1.TransactionApi.WriteMarkers:input_type -> quorate.broker.v1.WriteMarkersRequest
-	16, // 18: quorate.broker.v1.TransactionApi.AddPartitions:input_type -> quorate.broker.v1.AddPartitionsRequest
-	4,  // 19: quorate.broker.v1.ReplicaApi.Fetch:output_type -> quorate.broker.v1.ReplicaFetchResponse
-	9,  // 20: quorate.broker.v1.ReplicaStatusApi.DescribeReplicas:output_type -> quorate.broker.v1.DescribeReplicasResponse
-	15, // 21: quorate.broker.v1.TransactionApi.WriteMarkers:output_type -> quorate.broker.v1.WriteMarkersResponse
-	18, // 22: quorate.broker.v1.TransactionApi.AddPartitions:output_type -> quorate.broker.v1.AddPartitionsResponse
-	19, // [19:23] is the sub-list for method output_type
-	15, // [15:19] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	14, // 13: quorate.broker.v1.FindOutcomesRequest.transactions:type_name -> quorate.broker.v1.OpenTransaction
+	17, // 14: quorate.broker.v1.WriteMarkersRequest.markers:type_name -> quorate.broker.v1.TransactionMarker
+	20, // 15: quorate.broker.v1.AddPartitionsRequest.topics:type_name -> quorate.broker.v1.TransactionTopic
+	1,  // 16: quorate.broker.v1.ReplicaApi.Fetch:input_type -> quorate.broker.v1.ReplicaFetchRequest
+	7,  // 17: quorate.broker.v1.ReplicaStatusApi.DescribeReplicas:input_type -> quorate.broker.v1.DescribeReplicasRequest
+	16, // 18: quorate.broker.v1.TransactionApi.WriteMarkers:input_type -> quorate.broker.v1.WriteMarkersRequest
+	19, // 19: quorate.broker.v1.TransactionApi.AddPartitions:input_type -> quorate.broker.v1.AddPartitionsRequest
+	13, // 20: quorate.broker.v1.TransactionApi.FindOutcomes:input_type -> quorate.broker.v1.FindOutcomesRequest
+	4,  // 21: quorate.broker.v1.ReplicaApi.Fetch:output_type -> quorate.broker.v1.ReplicaFetchResponse
+	9,  // 22: quorate.broker.v1.ReplicaStatusApi.DescribeReplicas:output_type -> quorate.broker.v1.DescribeReplicasResponse
+	18, // 23: quorate.broker.v1.TransactionApi.WriteMarkers:output_type -> quorate.broker.v1.WriteMarkersResponse
+	21, // 24: quorate.broker.v1.TransactionApi.AddPartitions:output_type -> quorate.broker.v1.AddPartitionsResponse
+	15, // 25: quorate.broker.v1.TransactionApi.FindOutcomes:output_type -> quorate.broker.v1.FindOutcomesResponse
+	21, // [21:26] is the sub-list for method output_type
+	16, // [16:21] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_broker_v1_broker_proto_init() }
@@ -1647,7 +1852,7 @@ func file_broker_v1_broker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_broker_v1_broker_proto_rawDesc), len(file_broker_v1_broker_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

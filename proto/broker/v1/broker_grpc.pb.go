@@ -235,6 +235,7 @@ var ReplicaStatusApi_ServiceDesc = grpc.ServiceDesc{
 const (
 	TransactionApi_WriteMarkers_FullMethodName  = "/quorate.broker.v1.TransactionApi/WriteMarkers"
 	TransactionApi_AddPartitions_FullMethodName = "/quorate.broker.v1.TransactionApi/AddPartitions"
+	TransactionApi_FindOutcomes_FullMethodName  = "/quorate.broker.v1.TransactionApi/FindOutcomes"
 )
 
 // TransactionApiClient is the client API for TransactionApi service.
@@ -249,6 +250,9 @@ type TransactionApiClient interface {
 	// Adds partitions to an open transaction, or verifies that it contains them. Called by the leader of the partitions.
 	// The receiver must be the coordinator of the transactional id.
 	AddPartitions(ctx context.Context, in *AddPartitionsRequest, opts ...grpc.CallOption) (*AddPartitionsResponse, error)
+	// Returns the outcomes of transactions that are open in a partition. Called by the leader of the partition, which writes
+	// the markers that were lost.
+	FindOutcomes(ctx context.Context, in *FindOutcomesRequest, opts ...grpc.CallOption) (*FindOutcomesResponse, error)
 }
 
 type transactionApiClient struct {
@@ -279,6 +283,16 @@ func (c *transactionApiClient) AddPartitions(ctx context.Context, in *AddPartiti
 	return out, nil
 }
 
+func (c *transactionApiClient) FindOutcomes(ctx context.Context, in *FindOutcomesRequest, opts ...grpc.CallOption) (*FindOutcomesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FindOutcomesResponse)
+	err := c.cc.Invoke(ctx, TransactionApi_FindOutcomes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TransactionApiServer is the server API for TransactionApi service.
 // All implementations must embed UnimplementedTransactionApiServer
 // for forward compatibility.
@@ -291,6 +305,9 @@ type TransactionApiServer interface {
 	// Adds partitions to an open transaction, or verifies that it contains them. Called by the leader of the partitions.
 	// The receiver must be the coordinator of the transactional id.
 	AddPartitions(context.Context, *AddPartitionsRequest) (*AddPartitionsResponse, error)
+	// Returns the outcomes of transactions that are open in a partition. Called by the leader of the partition, which writes
+	// the markers that were lost.
+	FindOutcomes(context.Context, *FindOutcomesRequest) (*FindOutcomesResponse, error)
 	mustEmbedUnimplementedTransactionApiServer()
 }
 
@@ -306,6 +323,9 @@ func (UnimplementedTransactionApiServer) WriteMarkers(context.Context, *WriteMar
 }
 func (UnimplementedTransactionApiServer) AddPartitions(context.Context, *AddPartitionsRequest) (*AddPartitionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AddPartitions not implemented")
+}
+func (UnimplementedTransactionApiServer) FindOutcomes(context.Context, *FindOutcomesRequest) (*FindOutcomesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FindOutcomes not implemented")
 }
 func (UnimplementedTransactionApiServer) mustEmbedUnimplementedTransactionApiServer() {}
 func (UnimplementedTransactionApiServer) testEmbeddedByValue()                        {}
@@ -364,6 +384,24 @@ func _TransactionApi_AddPartitions_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _TransactionApi_FindOutcomes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FindOutcomesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionApiServer).FindOutcomes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TransactionApi_FindOutcomes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionApiServer).FindOutcomes(ctx, req.(*FindOutcomesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // TransactionApi_ServiceDesc is the grpc.ServiceDesc for TransactionApi service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -378,6 +416,10 @@ var TransactionApi_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "AddPartitions",
 			Handler:    _TransactionApi_AddPartitions_Handler,
+		},
+		{
+			MethodName: "FindOutcomes",
+			Handler:    _TransactionApi_FindOutcomes_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

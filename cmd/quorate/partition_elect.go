@@ -25,8 +25,8 @@ func (a *app) partitionElectCommand() *cobra.Command {
 		Short: "Elect preferred leaders, or leaders for partitions without one",
 		Long: "Elect leaders. --preferred elects the first replica of each partition if it is in sync.\n" +
 			"--unclean elects leaders for partitions that have none. If no in-sync replica can lead, it elects another one, and\n" +
-			"acknowledged records may be lost. It asks the replicas for the ends of their logs, and selects the most complete log:\n" +
-			"the highest leader epoch of the last record, then the highest end offset. The output shows the answers and the offset\n" +
+			"acknowledged records may be lost. It asks the replicas for the ends of their logs, and selects the most complete log,\n" +
+			"as the recovery after a power loss does. This also works for internal topics. The output shows the answers and the offset\n" +
 			"from which records may be lost. If an unfenced replica does not answer, --candidate or --force is required.",
 		Example: "  quorate partition elect --preferred --all\n  quorate partition elect --unclean orders-2 --candidate 3",
 	}

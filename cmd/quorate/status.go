@@ -38,6 +38,9 @@ func (a *app) status(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if len(s.Lost) > 0 {
+		a.addGroupsBeyondLosses(ctx, s)
+	}
 	if a.json() {
 		a.print(statusJSON(s))
 	} else {
@@ -47,6 +50,17 @@ func (a *app) status(ctx context.Context) error {
 		return shown{exitRefused}
 	}
 	return nil
+}
+
+// addGroupsBeyondLosses adds the groups that have read lost records. Only the brokers have the offsets of groups.
+func (a *app) addGroupsBeyondLosses(ctx context.Context, s *inspect.Status) {
+	ctx, cancel := context.WithTimeout(ctx, inspect.BrokerTimeout)
+	defer cancel()
+	if err := a.kafkaAdmin(ctx, s.AddGroupsBeyondLosses); err != nil {
+		s.Attention = append(s.Attention, inspect.Problem{
+			Problem: "groups may have committed offsets of lost records, but could not be read: " + explainKafka(err).message, Command: "quorate group list",
+		})
+	}
 }
 
 func (a *app) printStatus(s *inspect.Status) {

@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/logend"
 	brokerpb "github.com/quorate/quorate/proto/broker/v1"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
@@ -58,8 +61,8 @@ type choice struct {
 // first of these rules that applies is used:
 //   - If a replica is in sync and its broker is unfenced, this replica becomes the leader.
 //   - If named is a broker, the replica on this broker becomes the leader.
-//   - The replica with the most records becomes the leader. The comparison uses the leader epoch of the last record,
-//     then the end of the log, then the order of the replicas (KIP-966, unclean recovery).
+//   - The replica with the most records becomes the leader. See [logend.Best]. With brokers of earlier releases, the
+//     comparison uses the leader epoch of the last record, then the end of the log, then the order of the replicas.
 //
 // Only replicas on unfenced brokers can become the leader. If one of these brokers has not answered, its replica may
 // have the most records. The last rule is then used only if force is true. Otherwise choose returns a choice with an
@@ -129,6 +132,9 @@ func (e *electable) liveAndSilent() (live, silent []int32) {
 // furthest returns the index of the replica with the most records on an unfenced broker. It prefers replicas whose
 // brokers have answered.
 func (e *electable) furthest() int {
+	if best := e.mostComplete(); best >= 0 {
+		return best
+	}
 	best := -1
 	for i := range e.replicas {
 		if e.replicas[i].isLive() && (best < 0 || compareReplicas(e.replicas[i].held, e.replicas[best].held) > 0) {
@@ -136,6 +142,26 @@ func (e *electable) furthest() int {
 		}
 	}
 	return best
+}
+
+// mostComplete returns the index of the replica that the unclean recovery would elect among those on unfenced brokers that
+// have answered. The operator decides, so a log from an old directory counts too. The result is -1 if a broker of an earlier
+// release does not describe its log.
+func (e *electable) mostComplete() int {
+	var logs []logend.Log
+	for _, r := range e.replicas {
+		if !r.isLive() || r.held == nil {
+			continue
+		}
+		if logend.Check(r.held.GetLogEnd()) != nil {
+			return -1
+		}
+		end := proto.CloneOf(r.held.GetLogEnd())
+		end.Unusable = false
+		logs = append(logs, logend.Log{Broker: image.BrokerID(r.broker), Member: slices.Contains(e.state.GetLastKnownElr(), r.broker), LogEnd: end})
+	}
+	best, ok := logend.Best(logs)
+	return slices.IndexFunc(e.replicas, func(r electableReplica) bool { return ok && r.broker == int32(best.Broker) })
 }
 
 // compareReplicas compares two logs by the leader epoch of the last record, then by the end offset. A nil replica is
@@ -178,8 +204,16 @@ func (e *electable) annotate(chosen int) {
 			}
 			note += fmt.Sprintf(format, args...)
 		}
-		if slices.Contains(e.state.GetLastKnownElr(), r.broker) {
+		if at := slices.Index(e.state.GetLastKnownElr(), r.broker); at == 0 {
 			add("last known leader")
+		} else if at > 0 {
+			add("in sync until its machine crashed")
+		}
+		if r.held.GetLogEnd().GetUnusable() {
+			add("old or replaced data directory")
+		}
+		if n := r.held.GetLogEnd().GetDamagedEnd(); n > 0 {
+			add("the last %d offsets are damaged", n)
 		}
 		if !r.isLive() {
 			add("cannot lead")

@@ -17,7 +17,7 @@ func Record(im *image.Image, r *metadatapb.Record) string {
 		b := k.RegisterBroker
 		return fmt.Sprintf("RegisterBroker %d incarnation=%s directory=%s epoch=%d%s%s stop=%s lost=%d%s", b.BrokerId,
 			ID(b.IncarnationId), ID(b.DirectoryId), b.BrokerEpoch, flag(" fenced", b.Fenced),
-			flag(" shutting-down", b.InControlledShutdown), Stop(b.StopKind), b.LostReplicas, rackOf(b.Rack))
+			flag(" shutting-down", b.InControlledShutdown), Stop(b.StopKind), b.LostReplicas, rackOf(b.Rack)+flag(" foreign-logs", b.ForeignLogs))
 	case *metadatapb.Record_BrokerRegistrationChange:
 		c := k.BrokerRegistrationChange
 		what := flag(" fenced", c.GetFenced()) + flag(" unfenced", c.Fenced != nil && !c.GetFenced()) +
@@ -42,6 +42,11 @@ func Record(im *image.Image, r *metadatapb.Record) string {
 		d, _ := image.DamageFrom(k.ReplicaDamage)
 		return fmt.Sprintf("ReplicaDamage %s-%d broker=%v damaged=[%v] lost=[%v] skipped=[%v]",
 			topic(im, k.ReplicaDamage.TopicId), d.Partition.Partition, d.Broker, d.Damaged, d.Lost, d.Skipped)
+	case *metadatapb.Record_Loss:
+		l := k.Loss
+		return fmt.Sprintf("Loss %s-%d %v le=%d", topic(im, l.TopicId), l.Partition, image.Loss{First: l.FirstOffset, End: l.EndOffset}, l.LeaderEpoch)
+	case *metadatapb.Record_LossesConfirmed:
+		return fmt.Sprintf("LossesConfirmed %s-%d", topic(im, k.LossesConfirmed.TopicId), k.LossesConfirmed.Partition)
 	case *metadatapb.Record_RemoveTopic:
 		return "RemoveTopic " + topic(im, k.RemoveTopic.TopicId)
 	case *metadatapb.Record_ReplicasDeleted:

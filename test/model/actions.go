@@ -40,6 +40,9 @@ const (
 	doElect
 	doMove
 	doConfigure
+	doOutage
+	doReturn
+	doReport
 	// coordinatorKinds is the first kind of step in the simulation of a coordinator.
 	coordinatorKinds
 )
@@ -105,6 +108,12 @@ func (a action) String() string {
 		return fmt.Sprintf("elect unclean%s", part)
 	case doFence:
 		return "fence ids=" + maskString(a.a)
+	case doOutage:
+		return a.outageText()
+	case doReturn:
+		return fmt.Sprintf("return broker=%d", a.a)
+	case doReport:
+		return fmt.Sprintf("report broker=%d", a.a)
 	case doCrash:
 		return fmt.Sprintf("crash broker=%d %s", a.a, [...]string{"process", "machine", "disk", "directory"}[a.b])
 	}
@@ -179,6 +188,9 @@ func (m *model) actions() []action {
 			list = append(list, action{doCrash, int8(id), int8(how)})
 		}
 	}
+	if m.cfg.recovers() {
+		return m.recoveryActions(list)
+	}
 	return list
 }
 
@@ -223,7 +235,13 @@ func (w *World) make(a action) *World {
 	id, part := image.BrokerID(a.a), int(a.b)
 	switch a.kind {
 	case doApply:
-		return w.apply(id, false)
+		if !w.m.cfg.recovers() {
+			return w.apply(id, false)
+		}
+		if w.broker(id).epoch == image.NoBrokerEpoch {
+			return nil
+		}
+		return w.applyAll(id)
 	case doApplyNewest:
 		return w.apply(id, true)
 	case doProduce:
@@ -281,6 +299,12 @@ func (w *World) makeDecision(a action) *World {
 		return w.land()
 	case doCrash:
 		return w.crash(id, crashKind(a.b))
+	case doOutage:
+		return w.outage(a.remains())
+	case doReturn:
+		return w.comeBack(id)
+	case doReport:
+		return w.report(id)
 	case doPreferred:
 		return w.preferred()
 	case doMove:

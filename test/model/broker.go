@@ -36,8 +36,11 @@ type broker struct {
 	// short is set if a crash has removed records from a log. wiped is set if a crash has removed all logs. The next
 	// registration reports the loss to the controller and clears both.
 	short, wiped bool
-	parts        []replica
-	hash         uint64
+	// replaced is set from a change of the data directory until the replica is in the ISR again. foreign is set if the
+	// controller has noticed this, and the directory contains logs.
+	replaced, foreign bool
+	parts             []replica
+	hash              uint64
 }
 
 // replica is the state of one partition's replica on one broker.
@@ -121,6 +124,9 @@ func (b *broker) appendTo(out []byte) []byte {
 	}
 	if b.wiped {
 		out = append(out, " wiped"...)
+	}
+	if b.replaced || b.foreign {
+		out = strconv.AppendBool(append(out, " replaced foreign="...), b.foreign)
 	}
 	out = append(out, '\n')
 	for i := range b.parts {

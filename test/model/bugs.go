@@ -60,6 +60,20 @@ const (
 	MarkersNotRepeated
 	// TransactionNotVerified: a broker appends records without adding the partition to the transaction.
 	TransactionNotVerified
+	// OutsidersNotAwaited: the unclean recovery waits only for the replicas in the last known ELR.
+	OutsidersNotAwaited
+	// HighestEpochWins: the unclean recovery elects the log with the highest last epoch, then the longest one.
+	HighestEpochWins
+	// DamagedEndCounts: a broker reports unreadable records at the end of its log as whole.
+	DamagedEndCounts
+	// OldDirectoryWins: a broker reports a log from an old copy of its data directory as its own.
+	OldDirectoryWins
+	// NewDirectoryUnnoticed: a broker with a new data directory registers as if its machine had only crashed.
+	NewDirectoryUnnoticed
+	// ShortLogLost: a broker reports a log that ends below its checkpointed high watermark as lost.
+	ShortLogLost
+	// WatermarkForgotten: a broker reports a high watermark that is at most the end of its log.
+	WatermarkForgotten
 	bugs
 )
 
@@ -80,6 +94,7 @@ func (g Bug) String() string {
 		"LastMemberRemoved", "ServingBeforeClaimApplied", "NeverRepeated", "MinISRNotReturned",
 		"CommitAnsweredEarly", "AssignmentAnsweredEarly", "OffsetWrittenUnchecked",
 		"MarkersBeforePrepare", "MarkersNotRepeated", "TransactionNotVerified",
+		"OutsidersNotAwaited", "HighestEpochWins", "DamagedEndCounts", "OldDirectoryWins", "NewDirectoryUnnoticed", "ShortLogLost", "WatermarkForgotten",
 	}[g]
 }
 

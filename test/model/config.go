@@ -118,10 +118,15 @@ type Config struct {
 	// Prefix contains steps that are performed before the search starts.
 	Prefix []string
 
+	// remains contains what a power loss of all brokers can leave of each log. If it is not empty, the brokers report their
+	// log ends for the unclean recovery, and the world must have one partition.
+	remains []remains
 	// simulate returns the simulation of a group coordinator or a transaction coordinator. If simulate is nil, the
 	// search simulates a cluster of controllers and brokers.
 	simulate func(Bug) simulation
 }
+
+func (c *Config) recovers() bool { return len(c.remains) > 0 }
 
 // Values for Config.Prefix. Each comment describes the state after the steps.
 var (
@@ -193,6 +198,7 @@ func Worlds() []Config {
 		{Name: "elr-lowered", ELR: true, MinISR: 2, Values: 2, MinISRs: []int{1, 3}, Prefix: replicated, Budget: upTo(2, Fence, Lag, Failover)},
 		{Name: "elr-move", Replicas: [][]int32{{1, 2}}, ELR: true, MinISR: 2, Values: 2, Cut: true, Moves: [][]int32{{3, 2}, nil}, Budget: upTo(2, Fence, Failover, Lost)},
 	}
+	list = append(list, recoveryWorlds()...)
 	list = append(list,
 		Config{Name: "group", simulate: simulateGroup, Budget: upTo(2, Failover, Lost, Silence)},
 		Config{Name: "group-assigned", simulate: simulateGroup, Prefix: bothAssigned, Budget: upTo(2, Failover, Lost, Delayed, Silence)},

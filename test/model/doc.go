@@ -57,6 +57,8 @@
 //   - In every world: [Predicates].
 //   - During the steps: NoCommittedRecordLost, AcknowledgedIsCommitted, EpochsMonotonic, CommittedRecordReplays and
 //     MetadataLogMatching.
+//   - After a power loss of all brokers: RecoveryFindsBestCopy (the elected log has every committed record that a replica still
+//     has, unless no log shows which of two records was committed), RecoveryNeedsOwnDirectories and LossIsReported.
 //   - In groups: AnsweredCommitStays (an offset whose commit was answered is never replaced by an older one or lost) and
 //     OneOwnerPerGeneration.
 //   - In transactions: AtomicTransactions (a read_committed consumer receives all records of a transaction or none) and, in

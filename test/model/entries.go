@@ -82,6 +82,9 @@ func (w *World) commitNext() {
 		w.bad = n.bad
 	}
 	w.m.trace("apply offset=%d claim=%d", n.im.Offset(), n.claim)
+	if w.m.cfg.recovers() {
+		w.checkRecovery(n, before.parts[0])
+	}
 	for i := range w.promises {
 		if w.m.tracing() {
 			w.m.trace("t-%d %v", i, n.parts[i])

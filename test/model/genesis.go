@@ -55,7 +55,7 @@ func (m *model) genesis() *World {
 	w := &World{m: m, left: unlimited()}
 	for i, id := range brokerIDs {
 		b := &broker{id: id, life: 1, begun: true, stop: metadatapb.StopKind_STOP_KIND_NEVER_RAN, previous: image.NoBrokerEpoch}
-		must(plain(controller.RegisterBroker(n.view(n.live, begin), registration(b, n.im))))
+		must(plain(controller.RegisterBroker(n.view(n.live, begin), m.registration(b, n.im))))
 		known, _ := n.im.Broker(id)
 		b.epoch, b.registered = known.Epoch, known.RegistrationOffset
 		must(plain(controller.BrokerHeartbeat(n.view(n.live, begin), &controllerpb.BrokerHeartbeatRequest{
@@ -73,6 +73,7 @@ func (m *model) genesis() *World {
 	w.promises = make([]promise, len(m.ids))
 	for i := range w.promises {
 		w.promises[i].since = partition.NoLeaderEpoch
+		w.promises[i].lastLeader = n.parts[i].Leader
 	}
 	for _, id := range brokerIDs {
 		w.act(w.edit(id), before, n.im)

@@ -46,7 +46,7 @@ func (m *model) healing() []action {
 	var list []action
 	for _, a := range m.actions() {
 		switch a.kind {
-		case doCommit, doApply, doFetch, doRequest, doAnswer, doResend, doForget, doHeartbeat, doRegister, doExit, doArrive, doLand:
+		case doCommit, doApply, doFetch, doRequest, doAnswer, doResend, doForget, doHeartbeat, doRegister, doExit, doArrive, doLand, doReturn, doReport:
 			list = append(list, a)
 		}
 	}
@@ -84,7 +84,8 @@ func (w *World) converged() error {
 
 func (w *World) peaceful(part int, p image.Partition) error {
 	if p.Leader == image.NoBroker {
-		if len(invariant.Candidates(p)) == 0 && len(p.LastKnownELR) == 0 && !w.m.cfg.Unclean {
+		lost := !w.m.cfg.recovers() || w.broker(w.promises[part].lastLeader).replaced
+		if len(invariant.Candidates(p)) == 0 && len(p.LastKnownELR) == 0 && !w.m.cfg.Unclean && lost {
 			return nil // every replica that could lead has lost its log, so only the operator can elect a leader
 		}
 		return errors.New("no leader")

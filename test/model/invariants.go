@@ -33,6 +33,7 @@ var promisedOnTheWay = []string{
 	"NoCommittedRecordLost", "AcknowledgedIsCommitted", "EpochsMonotonic", "CommittedRecordReplays", "MetadataLogMatching",
 	"LastMemberStays", "CancelRestoresReplicas",
 	"UncleanOnlyWithoutCandidate", "PendingEqualsCommittedAtCommit",
+	"RecoveryFindsBestCopy", "RecoveryNeedsOwnDirectories", "LossIsReported",
 	converges,
 }
 

@@ -89,6 +89,7 @@ func (w *World) register(id image.BrokerID, answerLost bool) *World {
 	}
 	start := w.fork()
 	r := request{kind: doRegister, a: int8(id), b: b.life, stop: b.stop, previous: b.previous, wiped: b.wiped, directory: b.directory}
+	r.sum = uint64(max(0, b.parts[0].log.claimed-b.parts[0].log.end()))
 	if answerLost {
 		if !start.spend(Lost) {
 			return nil
@@ -99,7 +100,7 @@ func (w *World) register(id image.BrokerID, answerLost bool) *World {
 	r.at = at.Offset()
 	return start.decide(r, func(n *node) decided {
 		live, now := n.expired(func(other image.BrokerID) bool { return other == id })
-		d, err := controller.RegisterBroker(n.view(live, now), registration(b, at))
+		d, err := controller.RegisterBroker(n.view(live, now), w.m.registration(b, at))
 		out := plain(d, err)
 		if err == nil && !answerLost {
 			out.answer = &answer{
@@ -127,7 +128,7 @@ func incarnation(id image.BrokerID, life int8) image.UUID {
 }
 
 // registration returns the registration request of a starting broker. at is the metadata that the broker has applied.
-func registration(b *broker, at *image.Image) *controllerpb.RegisterBrokerRequest {
+func (m *model) registration(b *broker, at *image.Image) *controllerpb.RegisterBrokerRequest {
 	i, d := incarnation(b.id, b.life), uuid(fmt.Sprintf("dir-%v.%d", b.id, b.directory))
 	r := &controllerpb.RegisterBrokerRequest{
 		ClusterId: clusterID, BrokerId: int32(b.id), IncarnationId: i[:], DirectoryId: d[:], StopKind: b.stop, JudgedOffset: int64(at.Offset()),
@@ -138,7 +139,14 @@ func registration(b *broker, at *image.Image) *controllerpb.RegisterBrokerReques
 		previous := int64(b.previous)
 		r.PreviousBrokerEpoch = &previous
 	}
-	if !b.wiped {
+	if m.cfg.recovers() {
+		r.Features = append(r.Features, &metadatapb.FeatureRange{Name: image.ReportsLogEnds, Max: 1})
+	}
+	if known, ok := at.Broker(b.id); ok && b.wiped && m.bug == NewDirectoryUnnoticed {
+		r.DirectoryId, r.StopKind = known.DirectoryID.Bytes(), metadatapb.StopKind_STOP_KIND_MACHINE_CRASH
+		return r
+	}
+	if !b.wiped && (m.bug != ShortLogLost || len(b.parts) == 0 || b.parts[0].log.claimed <= b.parts[0].log.end()) {
 		return r
 	}
 	lost := map[image.PartitionID]bool{}

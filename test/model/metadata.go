@@ -42,6 +42,9 @@ func (w *World) act(b *broker, old, im *image.Image) {
 		}
 		b.begun, old = true, image.Empty()
 	}
+	if w.m.cfg.recovers() {
+		b.settleDoubts(im, w.m.ids[0])
+	}
 	local := w.m.localChanges(old, im, b.id)
 	for _, id := range local.Deletes {
 		w.step(b, int(id.Partition), partition.Deleted{})

@@ -148,6 +148,13 @@ func TestPlantedBugs(t *testing.T) {
 		model.MarkersBeforePrepare:      {"transaction-written", "AtomicTransactions"},
 		model.MarkersNotRepeated:        {"transaction-written", "TransactionsEnd"},
 		model.TransactionNotVerified:    {"transaction", "TransactionsEnd"},
+		model.OutsidersNotAwaited:       {"power-once", "RecoveryFindsBestCopy"},
+		model.HighestEpochWins:          {"power-flushed", "RecoveryFindsBestCopy"},
+		model.DamagedEndCounts:          {"power-damage", "RecoveryFindsBestCopy"},
+		model.OldDirectoryWins:          {"power-directories", "RecoveryNeedsOwnDirectories"},
+		model.NewDirectoryUnnoticed:     {"power-directories", "RecoveryNeedsOwnDirectories"},
+		model.ShortLogLost:              {"power-once", "Converges"},
+		model.WatermarkForgotten:        {"power-once", "LossIsReported"},
 	}
 	var found atomic.Int32
 	t.Cleanup(func() { t.Logf("planted bugs found: %d of %d", found.Load(), len(model.Bugs())) })

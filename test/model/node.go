@@ -32,6 +32,8 @@ type node struct {
 	// parts contains the partitions in im, in the order of model.ids.
 	parts []image.Partition
 	live  controller.Liveness
+	// reports contains the log ends in live.
+	reports [3]report
 	// records are the records of the last entry.
 	records []*metadatapb.Record
 	// base, claim and sequence are the header of the last entry. fsm.Judge uses the header to decide whether the entry
@@ -88,6 +90,8 @@ type request struct {
 	directory int8
 	// offsets contains the metadata offset that each active broker has reported with its last heartbeat.
 	offsets [3]image.MetadataOffset
+	// sum is a fingerprint of what the request says about the log.
+	sum uint64
 }
 
 // outcome is the result of a decision: the entries that are appended to the metadata log, or the error in refused. A
@@ -106,6 +110,8 @@ type decided struct {
 	live    *controller.Liveness
 	reasons []controller.Reason
 	answer  *answer
+	// reports replaces node.reports if it is not nil.
+	reports *[3]report
 	// then is called to make a second decision directly after this one. It may be nil.
 	then func(*node) decided
 	err  error
@@ -169,7 +175,7 @@ func (n *node) entries(d decided) outcome {
 		return outcome{refused: d.err}
 	}
 	d = n.m.bug.decided(n, d)
-	if len(d.records) == 0 && d.answer == nil {
+	if len(d.records) == 0 && d.answer == nil && d.reports == nil {
 		return outcome{}
 	}
 	live := n.live
@@ -187,6 +193,10 @@ func (n *node) entries(d decided) outcome {
 		part := rest[:min(per, len(rest))]
 		rest = rest[len(part):]
 		last = last.entry(part, live)
+		if d.reports != nil {
+			last.reports = last.keptReports(*d.reports)
+			last.soft = fingerprint(last.appendSoft(nil))
+		}
 		o.entries = append(o.entries, last)
 		if len(rest) == 0 {
 			break
@@ -246,6 +256,7 @@ func (n *node) entry(records []*metadatapb.Record, live controller.Liveness) *no
 	if err != nil && next.bad == nil {
 		next.bad = fmt.Errorf("PendingEqualsCommittedAtCommit: %w", err)
 	}
+	next.reports = next.keptReports(n.reports)
 	return next.seal()
 }
 
@@ -342,6 +353,11 @@ func (n *node) appendImage(b []byte) []byte {
 // appendSoft writes the part of the liveness state that determines when a fenced broker is unfenced. The rest is equal
 // in all worlds.
 func (n *node) appendSoft(b []byte) []byte {
+	for i, r := range n.reports {
+		if r.log != nil {
+			b = fmt.Appendf(b, "broker %d reported=%x\n", i+1, r.sum)
+		}
+	}
 	for br := range n.im.Brokers() {
 		if state, ok := n.live.HeartbeatState(br.ID); ok && br.Fenced {
 			b = appendInt(b, "broker ", int64(br.ID))

@@ -22,6 +22,9 @@ type plog struct {
 	high    int64
 	// synced is the log end offset that survives a crash of the machine.
 	synced int64
+	// claimed is the high watermark from before a power loss. unreadable contains damaged records after the last entry.
+	claimed    int64
+	unreadable []entry
 }
 
 func (l *plog) end() int64 { return int64(len(l.entries)) }
@@ -121,6 +124,9 @@ func (l *plog) appendTo(b []byte) []byte {
 	}
 	b = append(b, "] high="...)
 	b = strconv.AppendInt(b, l.high, 10)
+	if l.claimed > 0 || len(l.unreadable) > 0 {
+		b = appendEntries(append(appendInt(b, " claimed=", l.claimed), " unreadable="...), l.unreadable)
+	}
 	b = append(b, " synced="...)
 	return strconv.AppendInt(b, l.synced, 10)
 }

@@ -69,6 +69,8 @@ type promise struct {
 	// since is the leader epoch in which the last allowed loss of records occurred. Leaders of earlier epochs are not
 	// checked.
 	since image.LeaderEpoch
+	// lastLeader is the broker that has led last. It is kept current only in worlds with an unclean recovery.
+	lastLeader image.BrokerID
 }
 
 // scratchMax is the maximum number of copies of a world that one step makes.
@@ -204,6 +206,9 @@ func (w *World) appendRest(b []byte) []byte {
 		b = append(b, "committed="...)
 		b = appendEntries(b, p.committed)
 		b = appendInt(b, " since=", int64(p.since))
+		if w.m.cfg.recovers() {
+			b = appendInt(b, " last-leader=", int64(p.lastLeader))
+		}
 		b = append(b, '\n')
 	}
 	b = appendInt(b, "values=", int64(w.values))

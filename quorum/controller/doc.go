@@ -21,7 +21,7 @@
 // The same view and request give the same decision. Records can always be replayed on the image of the view. If a
 // decision is not atomic, its records may be split anywhere: after each part all invariants hold, and the next decision
 // completes the rest. The records of an atomic decision are written as one entry. Only partition_change.go creates
-// PartitionChange records, and only choose_leader.go chooses leaders.
+// PartitionChange records, and only choose_leader.go and report_log_ends.go choose leaders.
 //
 // # Goroutines
 //

@@ -124,6 +124,8 @@ func (g *generator) record(im *Image, offset MetadataOffset) *metadatapb.Record 
 		return g.partition(im)
 	case k < 8:
 		return g.damage(im)
+	case k < 9:
+		return g.loss(im)
 	case k < 13:
 		return g.change(im)
 	case k < 14:
@@ -230,6 +232,18 @@ func (g *generator) change(im *Image) *metadatapb.Record {
 		c.LeaderRecoveryState = metadatapb.LeaderRecoveryState(rapid.Int32Range(1, 2).Draw(g.t, "recovery")).Enum()
 	}
 	return recChange(c)
+}
+
+func (g *generator) loss(im *Image) *metadatapb.Record {
+	t, ok := g.topic(im)
+	if !ok || t.Len() == 0 {
+		return nil
+	}
+	l := Loss{Partition: PartitionID{t.ID(), rapid.Int32Range(0, int32(t.Len())-1).Draw(g.t, "partition")}, First: rapid.Int64Range(0, 3).Draw(g.t, "first")}
+	if l.End = rapid.Int64Range(2, 9).Draw(g.t, "end"); l.End <= l.First || l.End == 9 {
+		return &metadatapb.Record{Kind: &metadatapb.Record_LossesConfirmed{LossesConfirmed: &metadatapb.LossesConfirmed{TopicId: t.ID().Bytes(), Partition: l.Partition.Partition}}}
+	}
+	return &metadatapb.Record{Kind: &metadatapb.Record_Loss{Loss: l.Record()}}
 }
 
 func (g *generator) damage(im *Image) *metadatapb.Record {

@@ -110,6 +110,10 @@ func fuzzedAPIs(im *image.Image) []fuzzed {
 			&controllerpb.ReportDeletionsRequest{BrokerId: 2, BrokerEpoch: epoch(2), Failed: []*controllerpb.FailedDeletion{{TopicId: topic("dropped"), Failure: "disk"}}}),
 		fuzzedAPI("ReportDamage", controller.ReportDamage, &controllerpb.ReportDamageRequest{BrokerId: 0, BrokerEpoch: epoch(0), Replicas: []*metadatapb.ReplicaDamage{
 			{TopicId: topic("healthy"), Damaged: image.OffsetRanges{{Start: 3, End: 9}}.Records(), Lost: image.OffsetRanges{{Start: 4, End: 5}}.Records()}, {TopicId: topic("moving")}}}),
+		fuzzedAPI("ReportLogEnds", controller.ReportLogEnds, &controllerpb.ReportLogEndsRequest{BrokerId: 0, BrokerEpoch: epoch(0),
+			Partitions: []*controllerpb.PartitionLogEnd{{TopicId: topic("healthy"), Log: &controllerpb.LogEnd{EndOffset: 9, Epochs: []int32{0}, EpochStartOffsets: []int64{0}}}},
+			Losses:     []*metadatapb.Loss{{TopicId: topic("healthy"), FirstOffset: 3, EndOffset: 9}}}),
+		fuzzedAPI("ConfirmLosses", controller.ConfirmLosses, &controllerpb.ConfirmLossesRequest{Partitions: []*controllerpb.LossPartition{{Topic: "healthy"}}}),
 		fuzzedAPI("SkipLostOffsets", controller.SkipLostOffsets, &controllerpb.SkipLostOffsetsRequest{Partitions: []*controllerpb.SkippablePartition{{Topic: "healthy"}}}),
 		fuzzedAPI("RegisterController", controller.RegisterController, &controllerpb.RegisterControllerRequest{ClusterId: testCluster, ControllerId: 1000, IncarnationId: id, DirectoryId: id,
 			Listeners: []*metadatapb.Listener{{Name: "GRPC", Host: "h", Port: 1}}, Features: registerRequest(1, "a", "b").Features}),

@@ -41,6 +41,8 @@ type harness struct {
 	quorum controller.Quorum
 	// followed contains the partitions whose states are printed with each record.
 	followed []followed
+	// reportsLogEnds is set if the brokers declare [image.ReportsLogEnds].
+	reportsLogEnds bool
 	// cut limits how many records of the next decision are written. -1 means all.
 	cut int
 }
@@ -199,11 +201,18 @@ func registerRequest(id int32, incarnation, directory string) *controllerpb.Regi
 	}
 }
 
+func (h *harness) brokerFeatures() []*metadatapb.FeatureRange {
+	if h.reportsLogEnds {
+		return append(image.DeclaredFeatures(), &metadatapb.FeatureRange{Name: image.ReportsLogEnds, Max: 1})
+	}
+	return image.DeclaredFeatures()
+}
+
 // startBroker registers a broker and unfences it.
 func (h *harness) startBroker(id int32, rack string) {
 	h.t.Helper()
 	req := registerRequest(id, fmt.Sprintf("inc-%d", id), fmt.Sprintf("dir-%d", id))
-	req.StopKind = metadatapb.StopKind_STOP_KIND_NEVER_RAN
+	req.StopKind, req.Features = metadatapb.StopKind_STOP_KIND_NEVER_RAN, h.brokerFeatures()
 	if rack != "" {
 		req.Rack = &rack
 	}

@@ -45,6 +45,10 @@ func (s *script) operator() string {
 		return s.elect()
 	case "report-damage":
 		return s.reportDamage()
+	case "log-ends":
+		return s.reportLogEnds()
+	case "confirm-losses":
+		return s.confirmLosses()
 	case "skip-lost":
 		return s.skipLost()
 	case "grow":

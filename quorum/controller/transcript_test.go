@@ -156,7 +156,7 @@ func (s *script) cluster() string {
 	}
 	s.h.limits.RecordsMax = s.int("records-max", s.h.limits.RecordsMax)
 	s.h.limits.BytesMax = s.int("bytes-max", s.h.limits.BytesMax)
-	s.h.lenient = s.has("lenient")
+	s.h.lenient, s.h.reportsLogEnds = s.has("lenient"), s.has("log-ends")
 	s.h.defaults.GroupVersion, s.h.defaults.TransactionVersion = int32(s.int("group-version", 0)), int32(s.int("transaction-version", 0))
 	if s.text("elr", "on") == "off" {
 		s.h.defaults.EligibleLeaderReplicas = 0
@@ -296,7 +296,7 @@ func (s *script) register() string {
 		previous := int64(s.int("previous", 0))
 		req.PreviousBrokerEpoch = &previous
 	}
-	req.BeforeShutdown = s.has("before-shutdown")
+	req.BeforeShutdown, req.UnsyncedLost, req.Features = s.has("before-shutdown"), s.has("unsynced-lost"), s.h.brokerFeatures()
 	if s.has("rack") {
 		rack := topicName(s.text("rack", ""))
 		req.Rack = &rack

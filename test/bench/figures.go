@@ -75,6 +75,8 @@ var Figures = []Figure{
 		Reference: "bare hashicorp/raft, as many bytes", AtMost: 1000},
 	{What: "controlled shutdown of one that leads 5,000: SIGTERM → others serve them", Unit: "ms", Name: "LeaderLeaves",
 		Reference: "bare hashicorp/raft, as many bytes", AtMost: 2000},
+	{What: "all nodes return after a power loss, 10,000 partitions: last broker registered → all have leaders", Unit: "ms", Name: "PowerLoss",
+		Reference: "list the directories of one broker", AtMost: 3000},
 	{What: "10,000 AlterPartition changes in requests of 1,000: decide", Unit: "ms", Name: "AlterPartition",
 		Reference: "scan of the image's 300,000 partitions", AtMost: 50},
 	{What: "start of a controller over 2,000,000 partitions → first change committed", Unit: "ms", Name: "Start",

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/cmd/quorate/inspect"
+	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/internal/client"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	"github.com/quorate/quorate/test/quoratetest"
@@ -30,11 +31,11 @@ type outage struct {
 }
 
 // inOutage runs a test with a cluster whose partition has 100 synced records.
-func inOutage(t *testing.T, brokers, minISR int, test func(o *outage)) {
+func inOutage(t *testing.T, brokers, minISR int, test func(o *outage), options ...quoratetest.Option) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &outage{t: t, brokers: []int{1, 2, 3}[:brokers], Cluster: quoratetest.New(t, quoratetest.Brokers(brokers),
+		o := &outage{t: t, brokers: []int{1, 2, 3}[:brokers], Cluster: quoratetest.New(t, append(options, quoratetest.Brokers(brokers),
 			quoratetest.Set("default.replication.factor", fmt.Sprint(brokers)), quoratetest.Set("min.insync.replicas", fmt.Sprint(minISR)),
-			quoratetest.Set("offsets.topic.num.partitions", "1"), quoratetest.Set("transaction.state.log.num.partitions", "1"))}
+			quoratetest.Set("offsets.topic.num.partitions", "1"), quoratetest.Set("transaction.state.log.num.partitions", "1"))...)}
 		access := o.Access()
 		var err error
 		if o.client, err = client.New(client.Config{Network: access.Network, Controllers: access.Controllers}); err != nil {
@@ -106,8 +107,7 @@ func (o *outage) wantEnds(end int64) {
 	}
 }
 
-// problems returns what quorate status lists, each with its command.
-func (o *outage) problems() (list []string) {
+func (o *outage) status() *inspect.Status {
 	o.t.Helper()
 	answers := o.client.Statuses(o.t.Context())
 	quorum, _ := inspect.NewQuorum(answers)
@@ -115,7 +115,13 @@ func (o *outage) problems() (list []string) {
 	if err != nil {
 		o.t.Fatal(err)
 	}
-	for _, p := range s.Attention {
+	return s
+}
+
+// problems returns what quorate status lists, each with its command.
+func (o *outage) problems() (list []string) {
+	o.t.Helper()
+	for _, p := range o.status().Attention {
 		list = append(list, p.Problem+" → "+p.Command)
 	}
 	return list
@@ -240,6 +246,41 @@ func TestUnsyncedRecordsAreNotTrustedAfterRemount(t *testing.T) {
 		o.DetachDisk(first)
 		o.Stop(others[0])
 		o.start(first, others[0], others[1])
+		o.wantEnds(120)
+		o.wantProblems()
+	})
+}
+
+func TestNewDirectoryOfTheLastLeaderNeedsTheOperator(t *testing.T) {
+	inOutage(t, 3, 1, func(o *outage) {
+		o.write(100, 120)
+		o.powerLoss(1, 2)
+		o.start(theController, 1, 2)
+		o.must(o.Inject(o.t.Context(), chaos.Fault{Kind: chaos.Wipe, Node: "3"}))
+		o.start(3)
+		o.wantProblem("orders-0: the last in-sync replica has lost its log; the command elects the most complete of the others" +
+			" → quorate partition elect --unclean orders-0")
+		o.electUnclean("orders")
+		o.wantEnds(120)
+	})
+}
+
+// Broker 3 is the last leader, and would win a tie.
+func TestDamagedEndDoesNotWin(t *testing.T) {
+	inOutage(t, 3, 1, func(o *outage) {
+		o.write(100, 120)
+		o.syncAll()
+		o.powerLoss()
+		o.Corrupt(3, quoratetest.Record("orders", 0, 119), quoratetest.Shorten)
+		o.start(theController, 1, 2)
+		o.Cut(3, 1) // no repair before the election
+		o.Cut(3, 2)
+		o.start(3)
+		if leader := o.Leader("orders", 0); leader == 3 {
+			o.t.Error("the replica with the damaged end leads")
+		}
+		o.Heal()
+		time.Sleep(time.Minute)
 		o.wantEnds(120)
 		o.wantProblems()
 	})

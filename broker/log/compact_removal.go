@@ -110,7 +110,7 @@ func (l *Log) removalLimit() int64 {
 	return l.Removable()
 }
 
-// lowerRemovable is called when new records will be written from end on. No replica has compacted them.
+// lowerRemovable limits [Log.Removable] to end. New records will be written from there on, and no replica has compacted them.
 func (l *Log) lowerRemovable(end int64) {
 	l.offsets.Lock()
 	defer l.offsets.Unlock()

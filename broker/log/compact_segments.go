@@ -78,7 +78,8 @@ func (c *compaction) replace(ctx context.Context, old []*segment) error {
 // removed a batch.
 //
 // The last batch is always appended, possibly without records. So the segment ends where the next one starts, and
-// recovery can detect a missing end.
+// recovery can detect a missing end. The same applies to the last batch of each leader epoch. So a replica that copies the
+// log learns the same epochs, and does not seem to diverge from the others.
 func (c *compaction) copy(ctx context.Context, s *segment, from, upTo int64) (changed bool, err error) {
 	var out []byte
 	var removed recordbatch.Batch // the header of the last batch, if nothing remains of it
@@ -95,8 +96,13 @@ func (c *compaction) copy(ctx context.Context, s *segment, from, upTo int64) (ch
 		return err
 	}
 	err = c.read(ctx, from, upTo, func(b recordbatch.Batch) (bool, error) {
-		before := len(out)
 		var err error
+		if len(removed) > 0 && removed.LeaderEpoch() != b.LeaderEpoch() {
+			if out, err = removed.AppendReduced(out, nil); err != nil {
+				return false, err
+			}
+		}
+		before := len(out)
 		if out, err = c.appendCompacted(out, b); err != nil {
 			return false, err
 		}

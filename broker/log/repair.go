@@ -63,20 +63,29 @@ func (l *Log) ReadForRepair(r Span, maxBytes int) (batches []byte, covered Span,
 //
 // Errors: CORRUPT_MESSAGE and INVALID_RECORD if the batches are damaged, out of order or outside covered, if their leader
 // epochs differ from those of this log, or if they overlap its good batches.
+//
+// Where compaction has left gaps, logs with the same history may have different leader epochs, because a replica learns
+// them from the batches that it copies. There, the batches get the epochs of this log.
 func (l *Log) Repair(covered Span, batches []byte) error {
 	if _, _, err := checkReplicated(batches, math.MaxInt32); err != nil {
 		return err
 	}
+	batches = slices.Clone(batches)
 	return l.change(func() error {
 		epochs := l.epochs.history()
 		for b := range recordbatch.All(batches) {
 			if !covered.overlaps(spanOf(b)) {
 				return refuse(ErrInvalidRecord, "the record batch at offset %d is outside the offsets %d to %d of the repair", b.BaseOffset(), covered.Start, covered.End-1)
 			}
-			if epoch, known := epochs.at(b.LastOffset()); known && epoch != b.LeaderEpoch() && b.BaseOffset() < l.LogEndOffset() {
+			epoch, known := epochs.at(b.BaseOffset())
+			if !known || epoch == b.LeaderEpoch() || b.BaseOffset() >= l.LogEndOffset() {
+				continue
+			}
+			if _, h, _ := l.holeIn(spanOf(b)); !h.Final && !l.config.Load().Compact {
 				return refuse(ErrInvalidRecord, "the record batch at offset %d has leader epoch %d, but %s has epoch %d there: repair from a replica with the same history",
 					b.BaseOffset(), b.LeaderEpoch(), l.name, epoch)
 			}
+			b.SetLeaderEpoch(epoch)
 		}
 		return l.fillHoles(covered, func(h hole, part Span) ([]byte, Span, error) { return batchesFor(batches, h.Span, part) })
 	})

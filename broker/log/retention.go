@@ -80,7 +80,8 @@ func (l *Log) ApplyRetention() (int, error) {
 }
 
 // retire returns how many of the oldest segments retention may remove. An empty file in the middle of the log has lost
-// its records, so their age is unknown. It is removed with the next segment that is removed.
+// its records, so their age is unknown. It is removed with the next segment that is removed. So is a damaged segment whose
+// good records have expired.
 func retire(list []*segment, config *LogConfig, now time.Time, start, high, end int64) int {
 	var total int64
 	for _, s := range list {
@@ -101,14 +102,12 @@ func retire(list []*segment, config *LogConfig, now time.Time, start, high, end 
 			continue
 		}
 		surplus := config.RetentionBytesMax >= 0 && total-size >= config.RetentionBytesMax
-		if !below && !surplus && !s.expired(config, now) {
-			if len(s.holeList()) > 0 {
-				continue // the age of its lost records may be unknown too
-			}
+		total -= size
+		if below || surplus || s.expired(config, now) {
+			n = i + 1
+		} else if !s.keptOnlyForHoles(config, now) {
 			break
 		}
-		total -= size
-		n = i + 1
 	}
 	return n
 }
@@ -125,6 +124,12 @@ func (s *segment) expired(config *LogConfig, now time.Time) bool {
 		newest = time.UnixMilli(ts)
 	}
 	return now.Sub(newest) > config.RetentionAgeMax
+}
+
+// keptOnlyForHoles reports whether a segment is damaged, and none of its good records is younger than the retention time.
+func (s *segment) keptOnlyForHoles(config *LogConfig, now time.Time) bool {
+	ts, _ := s.newest()
+	return len(s.holeList()) > 0 && config.RetentionAgeMax >= 0 && now.Sub(time.UnixMilli(ts)) > config.RetentionAgeMax
 }
 
 // retireFirst removes the first n segments from the log and renames their files, the oldest first, so that a crash

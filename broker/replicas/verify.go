@@ -118,7 +118,7 @@ var digestTable = crc64.MakeTable(crc64.ECMA)
 
 // digestOf returns a checksum of the committed records from start up to end, with their leader epochs. It returns nil
 // unless each offset has a record, because replicas compact at different times. The digest does not depend on how a
-// batch is encoded, which compaction may change.
+// batch is encoded, which compaction may change. The epochs of a compacted log are left out; see [log.Log.Repair].
 func digestOf(ctx context.Context, l *log.Log, start, end int64) *uint64 {
 	if end > l.HighWatermark() {
 		return nil
@@ -136,6 +136,9 @@ func digestOf(ctx context.Context, l *log.Log, start, end int64) *uint64 {
 				return nil
 			}
 			b := recordbatch.Batch(batches[:size])
+			if l.Config().Compact {
+				b.SetLeaderEpoch(0)
+			}
 			records := recordbatch.NewReader(b)
 			for next < end && records.Next() && records.Record.Offset <= next {
 				if rec := records.Record; rec.Offset == next {

@@ -103,13 +103,12 @@ func (rs *Manager) unreportedDamage(im *image.Image) (list []image.Damage) {
 		}
 	}
 	for known := range im.AllDamage() {
-		repaired := image.Damage{Partition: known.Partition, Broker: rs.self}
-		isListed := func(d image.Damage) bool { return d.Partition == known.Partition }
 		if known.Broker != rs.self || len(list) >= damagedReplicasMax {
 			continue
 		}
+		isListed := func(d image.Damage) bool { return d.Partition == known.Partition }
 		if r, err := rs.Get(known.Partition); err == nil && len(r.partitionLog.Damaged()) == 0 && !slices.ContainsFunc(list, isListed) {
-			list = append(list, repaired)
+			list = append(list, image.Damage{Partition: known.Partition, Broker: rs.self}) // it was repaired
 		}
 	}
 	return list[:min(len(list), damagedReplicasMax)]
@@ -169,7 +168,7 @@ func (rs *Manager) AwaitDamageReport(ctx context.Context) {
 	})
 }
 
-// isWaiting reports whether a log has reported damage that has not been found to be repaired.
+// isWaiting reports whether any log is listed. A log stays listed until damagedReplicas finds it whole or removed.
 func (dl *damagedLogs) isWaiting() bool {
 	dl.mu.Lock()
 	defer dl.mu.Unlock()

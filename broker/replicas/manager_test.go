@@ -320,6 +320,10 @@ func TestDiskFailures(t *testing.T) {
 	if _, err := h.Get(image.PartitionID{Topic: metadatatest.TopicID(1)}); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Errorf("offline partition: %v", err)
 	}
+	h.damaged.ids[image.PartitionID{Topic: metadatatest.TopicID(1)}] = struct{}{} // as if the load had reported damage first
+	if pause, _ := (&repairer{rs: h.Manager}).round(t.Context()); pause < repairPauseMin {
+		t.Errorf("the repair looks for the offline log again after %v", pause)
+	}
 	h.partition(t, 2, 0)
 	if err := os.WriteFile(filepath.Join(dir, "c-0"), nil, 0o644); err != nil {
 		t.Fatal(err)

@@ -32,7 +32,7 @@ func (r *Replica) allowRemovals() {
 	}
 }
 
-// removalWaitsFor returns the followers outside the ISR because of which the leader keeps expired tombstones or markers.
+// removalWaitsFor returns the followers outside the ISR that delay the removal of expired tombstones or markers.
 func (r *Replica) removalWaitsFor(st *partition.State) (brokers []image.BrokerID) {
 	offset, waits := r.partitionLog.RemovalWaits()
 	for _, f := range st.Followers {

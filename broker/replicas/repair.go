@@ -89,7 +89,7 @@ func sourcesOf(im *image.Image, p image.Partition, self image.BrokerID) []source
 func (rp *repairer) round(ctx context.Context) (pause time.Duration, unfinished bool) {
 	list := rp.rs.damagedReplicas()
 	if len(list) == 0 {
-		return 0, rp.rs.damaged.isWaiting() // a log reports its damage before it is hosted
+		return repairPauseMin, rp.rs.damaged.isWaiting() // a log reports its damage before it is hosted
 	}
 	rp.rs.AwaitDamageReport(ctx) // so a whole replica leads during the repair, and the history shows the damage
 	began, more := rp.rs.deps.now(), false
@@ -129,7 +129,7 @@ func (rp *repairer) repair(ctx context.Context, r *Replica) (more bool) {
 	}
 	left := wanted.Intersect(r.damagedOffsets())
 	var lost image.OffsetRanges
-	if failed == nil && image.Contains(p.ISR, rp.rs.self) { // other replicas may still have to truncate these offsets
+	if failed == nil && image.Contains(p.ISR, rp.rs.self) { // a replica outside the ISR may still have to truncate these offsets
 		lost = left
 	}
 	if ctx.Err() == nil {

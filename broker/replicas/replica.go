@@ -34,7 +34,7 @@ type Replica struct {
 	removed  bool
 	// removal is used while this replica is the leader of a compacted log.
 	removal partition.Removal
-	// removalWarned is set while the log has a warning about tombstones that wait for an absent replica.
+	// removalWarned is set after a warning that tombstones wait for an absent replica, until they wait no longer.
 	removalWarned atomic.Bool
 
 	// lost contains the damaged offsets that no other replica had in the last round of the repair. found contains the

@@ -357,3 +357,21 @@ func TestFilesOfAnotherLogAreRenamed(t *testing.T) {
 		t.Errorf("files %v, log %s", r.files(otherSuffix), r.log)
 	}
 }
+
+// A renamed file is kept for the retention time, however old its modification time is.
+func TestTimeOfARenamedFileRemovesNothing(t *testing.T) {
+	r := newRig(t)
+	r.cfg.RetentionTime = time.Hour
+	r.open().store.close()
+	path, old := filepath.Join(r.cfg.Dir, segmentName(0, 0)+otherSuffix), time.Unix(1, 0)
+	if err := errors.Join(os.WriteFile(path, nil, fileMode), os.Chtimes(path, old, old)); err != nil {
+		t.Fatal(err)
+	}
+	for starts, want := range []int{1, 1, 0} {
+		r.open().store.close()
+		if got := r.files(otherSuffix); len(got) != want {
+			t.Fatalf("after %d starts: files %v, want %d", starts+1, got, want)
+		}
+		r.clock.StepWall(40 * time.Minute)
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
@@ -66,7 +67,7 @@ func (s *store) open() error {
 		case strings.HasSuffix(name, fillSuffix), strings.HasSuffix(name, ".tmp"):
 			err = files.Remove(filepath.Join(s.cfg.Dir, name))
 		case strings.HasSuffix(name, otherSuffix):
-			err = s.removeOld(name, e)
+			err = s.removeOld(name)
 		case strings.HasSuffix(name, segmentSuffix):
 			var seg *segment
 			if seg, err = s.openSegment(name); seg != nil {
@@ -166,14 +167,20 @@ func (s *store) reopenLast(list []*segment) error {
 	return nil
 }
 
-// removeOld deletes a renamed file if it is older than the retention time. A file was renamed if it was damaged or
-// belonged to another log.
-func (s *store) removeOld(name string, e fs.DirEntry) error {
-	info, err := e.Info()
-	if err != nil || s.cfg.Env.Now().Sub(info.ModTime()) < s.cfg.RetentionTime {
+// removeOld deletes a renamed file after the retention time. A file was renamed if it was damaged or belonged to another
+// log. The first start that finds the file adds the current time to its name. The modification time is not used, because
+// it may be long before the renaming, and copies and restores change it.
+func (s *store) removeOld(name string) error {
+	path, now := filepath.Join(s.cfg.Dir, name), s.cfg.Env.Now()
+	stem := strings.TrimSuffix(path, otherSuffix)
+	foundMs, err := strconv.ParseInt(strings.TrimPrefix(filepath.Ext(stem), "."), 10, 64)
+	if err != nil {
+		return s.cfg.Env.FS.Rename(path, fmt.Sprintf("%s.%d%s", stem, now.UnixMilli(), otherSuffix))
+	}
+	if now.Sub(time.UnixMilli(foundMs)) < s.cfg.RetentionTime {
 		return nil
 	}
-	return s.cfg.Env.FS.Remove(filepath.Join(s.cfg.Dir, name))
+	return s.cfg.Env.FS.Remove(path)
 }
 
 func (s *store) readFloor() (image.MetadataOffset, error) {

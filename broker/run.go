@@ -133,6 +133,7 @@ func (b *Broker) serve(s *stages, ls listeners) {
 		}
 	})
 	s.logs.run(b.logs.RunCleaner)
+	s.logs.run(b.logs.RunScrubber)
 	s.alter.run(b.alter.Run)
 	s.work.run(b.replicas.CheckLags)
 	s.work.run(b.producerIDs.run)

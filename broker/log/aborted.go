@@ -93,6 +93,7 @@ func marshalAborted(entries []abortedEntry) []byte {
 // rewriteAborted replaces all entries of the segment, in memory and on disk.
 func (s *segment) rewriteAborted(h *handles, entries []abortedEntry) error {
 	s.setAborted(entries)
+	s.seal = nil
 	h.drop(&s.aborted.file)
 	path := s.aborted.file.path()
 	if _, there, err := fileSize(h.fs, path); err != nil || !there && len(entries) == 0 {

@@ -72,9 +72,10 @@ func (l *Log) examineAndSettle(s *segment, how reading) (changed bool, err error
 	return changed, l.updateChecksums()
 }
 
-// retrying calls read under the shared lock for reads. It repeats the call after each suspicion that has led to a change.
+// retrying calls read under the shared lock for reads. It investigates a suspicion that occurs twice, and repeats the call
+// if this has led to a change.
 func (l *Log) retrying(read func() error) error {
-	for {
+	for first := true; ; first = false {
 		l.reads.RLock()
 		err := l.usable()
 		if err == nil {
@@ -83,6 +84,9 @@ func (l *Log) retrying(read func() error) error {
 		l.reads.RUnlock()
 		if err == nil {
 			return nil
+		}
+		if first && suspected(err) != nil {
+			continue
 		}
 		if err := l.investigate(err); err != nil {
 			return err
@@ -157,6 +161,9 @@ func (s *Slice) readChecked(in *segment, epochs history, buf []byte) ([]byte, er
 func (s *Slice) bytes(buf []byte) ([]byte, error) {
 	l := s.log
 	p, err := s.readChecked(s.segment, *s.epochs, buf)
+	if suspected(err) != nil { // a read error may not occur again
+		p, err = s.readChecked(s.segment, *s.epochs, buf)
+	}
 	if err == nil || err == errCut {
 		return p, err
 	}

@@ -57,6 +57,11 @@ func (s *segment) newSeal(next int64) *seal {
 	return z
 }
 
+// describes reports whether a seal is up to date. z may be nil.
+func (z *seal) describes(s *segment, next int64) bool {
+	return z != nil && z.Next == next && z.End == s.end.Load() && z.Size == s.size.Load() && slices.Equal(z.Holes, s.holeList())
+}
+
 // marshalChecked returns v as JSON, after a line with its CRC-32C.
 func marshalChecked(v any) []byte {
 	data, _ := json.Marshal(v) // the types of this package contain nothing that can fail
@@ -117,6 +122,7 @@ func (l *Log) describe(why storeReason) (c checksums, number int) {
 	for i, s := range list {
 		switch {
 		case !s.onDisk || !s.checked.Load() || s.end.Load() > c.Synced:
+		case i+1 < len(list) && s.seal.describes(s, list[i+1].base):
 		case i+1 < len(list):
 			s.seal = s.newSeal(list[i+1].base)
 		case why == storeClosing:

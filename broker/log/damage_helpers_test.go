@@ -131,7 +131,17 @@ func wantSame(t tester, l, twin *log.Log) {
 	if l.LogStartOffset() != start || l.LogEndOffset() != end || !slices.Equal(l.Epochs(), twin.Epochs()) {
 		t.Fatalf("offsets %+v and epochs %v, want %+v and %v", l.Bounds(), l.Epochs(), twin.Bounds(), twin.Epochs())
 	}
-	if got, want := readAll(t, l, start, end), readAll(t, twin, start, end); !bytes.Equal(got, want) {
+	if got, want := withoutEmpty(readAll(t, l, start, end)), withoutEmpty(readAll(t, twin, start, end)); !bytes.Equal(got, want) {
 		t.Fatalf("batches at %v differ from those at %v", offsets(t, got), offsets(t, want))
 	}
+}
+
+// withoutEmpty removes the batches that have neither records nor a producer. A repair adds them at the end of a gap.
+func withoutEmpty(p []byte) (kept []byte) {
+	for b := range recordbatch.All(p) {
+		if b.Count() > 0 || b.ProducerID() != recordbatch.NoProducerID {
+			kept = append(kept, b...)
+		}
+	}
+	return kept
 }

@@ -49,11 +49,6 @@ func TestDamagedSegmentIsFoundAndRepaired(t *testing.T) {
 				case "stopped":
 					l = r.whileStopped(change)
 				case "killed":
-					if strings.Contains(name, "epoch in the last") {
-						scrub(t, l) // only the checksums know the epoch of the last batch
-						r.must(l.Flush())
-						scrub(t, l)
-					}
 					l = r.whileKilled(l, change)
 				}
 				span := log.Span{Start: c.start, End: c.end}

@@ -2,7 +2,6 @@ package log
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 )
@@ -16,6 +15,7 @@ const removedSuffix = ".removed"
 // file has batches, and the time of the truncation in milliseconds since the Unix epoch. Whole segments are renamed, so the
 // call needs at most the space of one segment.
 func (l *Log) TruncateAndKeep(offset int64) (end int64, err error) {
+	defer l.announce()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.keeping = true
@@ -51,9 +51,7 @@ func (l *Log) keepTail(s *segment, position, offset int64) error {
 	if err != nil {
 		return storage("create", path, err)
 	}
-	if _, err = io.Copy(to, io.NewSectionReader(from, position, size)); err == nil {
-		err = to.Sync()
-	}
+	err = copyWindow(to, &window{file: from, size: position + size}, position)
 	if cerr := to.Close(); err == nil {
 		err = cerr
 	}

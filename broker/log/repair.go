@@ -139,6 +139,9 @@ func (l *Log) fillHoles(span Span, patchFor func(h hole, part Span) ([]byte, Spa
 		part := h.intersect(span)
 		part.End = min(part.End, part.Start+math.MaxInt32/2) // the offsets must fit into one segment
 		patch, filled, err := patchFor(h, part)
+		if err == nil && !l.has(s) {
+			continue // patchFor has found more damage
+		}
 		if err == nil {
 			err = l.splice(s, filled, patch)
 		}

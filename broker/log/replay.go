@@ -101,17 +101,24 @@ func (l *Log) rebuildAborted() error {
 			return nil
 		}
 		// A transaction with records among the unsure offsets can end after them.
-		r, err := l.replayFrom(unsure.Start, l.LogEndOffset(), func(r *replay, b recordbatch.Batch) bool {
+		r, err := l.replayFrom(max(unsure.Start, (*l.segments.Load())[0].base), l.LogEndOffset(), func(r *replay, b recordbatch.Batch) bool {
 			return r.producers.end >= unsure.End && (len(r.unstable.open) == 0 || r.unstable.open[0].first >= unsure.End)
 		})
 		if err != nil {
 			return err
 		}
 		d.doubt.set(slices.Concat(d.doubt.get(), r.doubt))
-		if err := l.replaceAborted(Span{unsure.Start, r.producers.end}, r.aborted); err != nil {
+		replayed, complete := Span{unsure.Start, r.producers.end}, !r.crossed && d.unsure == unsure
+		if r.crossed { // all results of this replay must be replaced after the repair
+			d.unsure = d.unsure.hull(replayed)
+			if err := l.storeChecksums(storeChanged); err != nil {
+				return err
+			}
+		}
+		if err := l.replaceAborted(replayed, r.aborted); err != nil {
 			return err
 		}
-		if d.doubt.set(r.doubt); !r.crossed && d.unsure == unsure {
+		if d.doubt.set(r.doubt); complete {
 			d.unsure = Span{}
 		}
 		if err := l.storeChecksums(storeChanged); err != nil {

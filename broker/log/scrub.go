@@ -6,6 +6,8 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+
+	"github.com/quorate/quorate/internal/env"
 )
 
 // Scrub checks all files of the log now. It reads them from the disk and not from the page cache. It records damaged
@@ -41,12 +43,7 @@ func (l *Log) scrub(ctx context.Context, from int64, how reading, reached func(o
 		from = list[i+1].base
 		reached(from)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.usable(); err != nil {
-		return err
-	}
-	return l.check(l.scrubFiles(how))
+	return l.scrubFiles(how)
 }
 
 // scrubSegment checks one segment. again is set if the segment was replaced by one that may not be checked.
@@ -57,121 +54,131 @@ func (l *Log) scrubSegment(ctx context.Context, s *segment, how reading) (again 
 	}
 	changed, err := l.examineAndSettle(s, how)
 	if err != nil {
+		if ctx.Err() != nil {
+			return false, ctx.Err()
+		}
 		return false, l.check(err)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	list := *l.segments.Load()
 	now := list[max(0, segmentAt(list, s.base))]
-	if err := l.usable(); err != nil || changed && now.cuts != s.cuts {
-		return true, err
+	if changed && now.cuts != s.cuts {
+		return true, nil
 	}
-	want := marshalAborted(now.abortedEntries())
-	got, _, err := how.readFile(l.env.FS, now.aborted.file.path(), -1)
-	if err == nil && !bytes.Equal(got, want) {
-		l.host.rebuilt(now.aborted.file.path())
-		err = now.rewriteAborted(l.handles, now.abortedEntries())
-	}
-	return false, l.check(err)
+	path := now.aborted.file.path()
+	return false, l.scrubFile(path, func() (bool, error) {
+		got, _, err := how.readFile(l.env.FS, path, -1)
+		return l.has(now) && !bytes.Equal(got, marshalAborted(now.abortedEntries())), err
+	}, func() error { return now.rewriteAborted(l.handles, now.abortedEntries()) })
 }
 
-// scrubFiles checks the files that belong to no segment. The caller must hold l.mu.
-func (l *Log) scrubFiles(how reading) error {
-	if !l.identified {
+// scrubFile calls rebuild under the writer lock if a file is wrong. The first call of isWrong holds no lock, so that
+// appends do not wait for the disk. A concurrent change can mislead it, so a second call under the lock decides.
+func (l *Log) scrubFile(path string, isWrong func() (bool, error), rebuild func() error) error {
+	if wrong, err := isWrong(); !wrong && err == nil {
 		return nil
 	}
-	f := how.on(l.env.FS)
-	if id, err := readPartitionMetadata(f, l.dir); err != nil && !isUnreadable(err) {
-		return err
-	} else if id != l.topicID {
-		l.host.rebuilt(filepath.Join(l.dir, partitionMetadataFile))
-		if err := rewritePartitionMetadata(l.env.FS, l.dir, l.topicID); err != nil {
+	return l.change(func() error {
+		wrong, err := isWrong()
+		if errors.Is(err, ErrMalformed) || isUnreadable(err) {
+			wrong, err = true, nil
+		}
+		if !wrong || err != nil {
 			return err
 		}
-	}
+		l.host.rebuilt(path)
+		return rebuild()
+	})
+}
+
+// scrubFiles checks the files that belong to no segment.
+func (l *Log) scrubFiles(how reading) error {
+	err := l.scrubFile(filepath.Join(l.dir, partitionMetadataFile), func() (bool, error) {
+		id, err := readPartitionMetadata(how.on(l.env.FS), l.dir)
+		return id != l.topicID, err
+	}, func() error { return rewritePartitionMetadata(l.env.FS, l.dir, l.topicID) })
 	for _, step := range []func(reading) error{l.scrubEpochs, l.scrubSnapshots, l.scrubChecksums} {
-		if err := step(how); err != nil {
-			return err
+		if err == nil {
+			err = step(how)
 		}
 	}
-	return nil
+	return err
 }
 
 func (l *Log) scrubEpochs(how reading) error {
 	c := &l.epochs
-	c.storing.Lock()
-	defer c.storing.Unlock()
-	entries, err := readEpochs(how.on(l.env.FS), l.dir)
-	if err != nil && !errors.Is(err, ErrMalformed) && !isUnreadable(err) {
-		return err
-	}
-	if err == nil && slices.Equal(entries, c.stored) {
-		return nil
-	}
-	l.host.rebuilt(c.path())
-	c.stored = c.all()
-	return c.write(c.stored)
+	return l.scrubFile(c.path(), func() (bool, error) {
+		c.storing.Lock()
+		defer c.storing.Unlock()
+		entries, err := readEpochs(how.on(l.env.FS), l.dir)
+		return !slices.Equal(entries, c.stored), err
+	}, func() error {
+		c.storing.Lock()
+		defer c.storing.Unlock()
+		c.stored = c.all()
+		return c.write(c.stored)
+	})
 }
 
-// scrubSnapshots replaces the snapshots of the producers' state that are damaged or missing. Without the snapshot at the
-// start of a segment, a hole in an earlier segment would make the state unknown.
+// scrubSnapshots replaces the snapshots of the producers' state that are damaged, and the newest one if it is missing.
+// Without it, a hole in an earlier segment would make the state unknown.
 func (l *Log) scrubSnapshots(how reading) error {
-	snapshots, err := l.listSnapshots()
-	if err != nil {
+	var snapshots []int64
+	newest := noOffset
+	if err := l.change(func() (err error) {
+		snapshots, err = l.listSnapshots()
+		if p := l.producers; p.snapshotEnd >= l.active().base && !slices.Contains(snapshots, p.snapshotEnd) {
+			newest, snapshots = p.snapshotEnd, append(snapshots, p.snapshotEnd)
+		}
+		return err
+	}); err != nil {
 		return err
 	}
-	var lost []int64
 	for _, offset := range snapshots {
-		data, ok, err := how.readFile(l.env.FS, segmentPath(l.dir, offset, kindSnapshot), -1)
-		if err != nil {
-			return err
-		}
-		if !ok || newProducers(0).unmarshal(data) != nil {
-			lost = append(lost, offset)
-		}
-	}
-	if p := l.producers; p.snapshotEnd >= max(l.compactedTo(), l.active().base) && !slices.Contains(snapshots, p.snapshotEnd) {
-		lost = append(lost, p.snapshotEnd)
-	}
-	for _, offset := range lost {
 		path := segmentPath(l.dir, offset, kindSnapshot)
-		l.host.rebuilt(path)
-		if err := removeIfThere(l.env.FS, path); err != nil {
-			return err
-		}
-		r, err := l.replayFrom(offset, offset, nil)
-		if err != nil {
-			return err
-		}
-		r.producers.snapshotEnd, r.producers.blind = -1, r.crossed
-		for id, e := range r.producers.byID { // the replay does not know when the batches were appended
-			if now := l.producers.byID[id]; now != nil {
-				e.lastMs = now.lastMs
+		if err := l.scrubFile(path, func() (bool, error) {
+			data, ok, err := how.readFile(l.env.FS, path, -1)
+			if !ok && err == nil && offset != newest {
+				return env.Exists(l.env.FS, path) // compaction, retention and truncation remove snapshots
 			}
-		}
-		if err := r.producers.save(l.env.FS, l.dir); err != nil {
+			return newProducers(0).unmarshal(data) != nil && offset <= l.LogEndOffset(), err
+		}, func() error { return l.rebuildSnapshot(offset) }); err != nil {
 			return err
-		}
-		if r.crossed && l.producers.snapshotEnd == offset {
-			l.producers.snapshotEnd = -1
 		}
 	}
 	return nil
 }
 
-func (l *Log) scrubChecksums(how reading) error {
-	var c checksums
-	path := filepath.Join(l.dir, checksumsFile)
-	l.sums.mu.Lock()
-	ok, err := readChecked(l.env.FS, how, path, &c)
-	wrong := l.sums.summary != 0 && (!ok || c.summary() != l.sums.summary)
-	l.sums.mu.Unlock()
+// rebuildSnapshot writes the snapshot at an offset again. It only removes it if holes make the state unknown.
+func (l *Log) rebuildSnapshot(offset int64) error {
+	if err := removeIfThere(l.env.FS, segmentPath(l.dir, offset, kindSnapshot)); err != nil {
+		return err
+	}
+	if l.producers.snapshotEnd == offset {
+		l.producers.snapshotEnd = -1
+	}
+	r, err := l.replayFrom(offset, offset, nil)
 	if err != nil {
 		return err
 	}
-	if wrong {
-		l.host.rebuilt(path)
-		return l.storeChecksums(storeAlways)
+	r.producers.snapshotEnd, r.producers.blind = -1, r.crossed
+	for id, e := range r.producers.byID { // the replay does not know when the batches were appended
+		if now := l.producers.byID[id]; now != nil {
+			e.lastMs = now.lastMs
+		}
 	}
-	return l.storeChecksums(storeChanged)
+	return r.producers.save(l.env.FS, l.dir)
+}
+
+func (l *Log) scrubChecksums(how reading) error {
+	path := filepath.Join(l.dir, checksumsFile)
+	if err := l.scrubFile(path, func() (bool, error) {
+		var c checksums
+		l.sums.mu.Lock()
+		defer l.sums.mu.Unlock()
+		ok, err := readChecked(l.env.FS, how, path, &c)
+		return l.sums.summary != 0 && (!ok || c.summary() != l.sums.summary), err
+	}, func() error { return l.storeChecksums(storeAlways) }); err != nil {
+		return err
+	}
+	return l.updateChecksums()
 }

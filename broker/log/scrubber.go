@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	// scrubFile records how far the scrubber has come.
-	scrubFile = ".quorate_scrub"
+	// scrubProgressFile records how far the scrubber has come.
+	scrubProgressFile = ".quorate_scrub"
 	// scrubberWakeInterval is the longest time between two searches for logs without current checksums. It is also the
-	// shortest time between two writes of scrubFile during a pass.
+	// shortest time between two writes of scrubProgressFile during a pass.
 	scrubberWakeInterval = time.Minute
 	// scrubLogBytes is what the rate limit counts for the small files of each log.
 	scrubLogBytes = 64 << 10
 )
 
-// scrubProgress is the content of scrubFile.
+// scrubProgress is the content of scrubProgressFile.
 type scrubProgress struct {
 	// Began is the start of the newest pass, and Completed the start of the newest complete one.
 	Began, Completed time.Time
@@ -70,7 +70,7 @@ func (m *Manager) RunScrubber(ctx context.Context) {
 	if interval <= 0 {
 		return
 	}
-	if ok, _ := readChecked(m.env.FS, reading{}, m.path(scrubFile), p); !ok {
+	if ok, _ := readChecked(m.env.FS, reading{}, m.path(scrubProgressFile), p); !ok {
 		*p = scrubProgress{}
 	}
 	m.updateScrubberStats(func(s *ScrubberStats) { s.Completed = p.Completed })
@@ -150,7 +150,7 @@ func (m *Manager) scrubFailed(l *Log, err error) {
 
 func (m *Manager) saveScrubProgress() {
 	m.scrubber.saved = m.env.Now()
-	if err := env.WriteFileAtomic(m.env.FS, m.path(scrubFile), marshalChecked(m.scrubber.progress), 0o600); err != nil {
+	if err := env.WriteFileAtomic(m.env.FS, m.path(scrubProgressFile), marshalChecked(m.scrubber.progress), 0o600); err != nil {
 		m.logger.Warn("progress of the scrubber not saved", "err", err)
 	}
 }

@@ -27,9 +27,6 @@ func (l *Log) Skip(r Span) error {
 				}
 			}
 			patch, err := l.markersFor(part)
-			if _, now, _ := l.holeIn(part); err == nil && now != h {
-				err = errChanged // the search for markers has found more damage
-			}
 			l.damage.stale = true
 			return patch, part, err
 		})
@@ -58,7 +55,11 @@ func (l *Log) markersFor(span Span) (patch []byte, err error) {
 	for _, s := range *l.segments.Load() {
 		aborted = append(aborted, s.abortedEntries()...)
 	}
-	lost := lostMarkers(span, r.producers, l.producers, aborted, !l.damage.unsure.overlaps(span))
+	after, err := l.producersAfter(span.End)
+	if err != nil {
+		return nil, err
+	}
+	lost := lostMarkers(span, r.producers, after, aborted, !l.damage.unsure.overlaps(span))
 	if int64(len(lost)) > span.End-span.Start { // each lost marker had an offset, so some of these are not needed
 		if err := l.rankByNextBatch(lost, span.End); err != nil {
 			return nil, err
@@ -81,9 +82,21 @@ func (l *Log) markersFor(span Span) (patch []byte, err error) {
 	return patch, nil
 }
 
-// lostMarkers decides which markers replace a span. before is the state of the producers at its start, and now at the log
-// end. sure is set if aborted contains all transactions that were aborted in the span.
-func lostMarkers(span Span, before, now *producers, aborted []abortedEntry, sure bool) (lost []lostMarker) {
+// producersAfter returns the earliest known state of the producers at or after an offset.
+func (l *Log) producersAfter(offset int64) (*producers, error) {
+	snapshots, err := l.listSnapshots()
+	if i, _ := slices.BinarySearch(snapshots, offset); i < len(snapshots) {
+		p := newProducers(0)
+		if err = p.restore(l.env.FS, l.dir, snapshots, snapshots[i], snapshots[i]); p.snapshotEnd >= 0 {
+			return p, err
+		}
+	}
+	return l.producers, err
+}
+
+// lostMarkers decides which markers replace a span. before is the state of the producers at its start, and after is a
+// state after its end. sure is set if aborted contains all transactions that were aborted in the span.
+func lostMarkers(span Span, before, after *producers, aborted []abortedEntry, sure bool) (lost []lostMarker) {
 	add := func(id int64, commit bool, rank int) {
 		if !slices.ContainsFunc(lost, func(m lostMarker) bool { return m.ProducerID == id }) {
 			e := before.entry(id)
@@ -99,12 +112,13 @@ func lostMarkers(span Span, before, now *producers, aborted []abortedEntry, sure
 		abortedElsewhere := slices.ContainsFunc(aborted, func(e abortedEntry) bool {
 			return e.ProducerID == t.producerID && e.FirstOffset <= t.first && t.first < e.lastOffset
 		})
-		e := now.byID[t.producerID]
+		e := after.byID[t.producerID]
 		stillOpen := e != nil && e.transaction != noOffset && e.transaction <= t.first
 		switch {
-		case !sure || stillOpen && now.blind:
+		case stillOpen && !after.blind:
+		case !sure || stillOpen:
 			add(t.producerID, false, rankUnended)
-		case !abortedElsewhere && !stillOpen:
+		case !abortedElsewhere:
 			add(t.producerID, true, rankUnended)
 		}
 	}

@@ -53,7 +53,7 @@ func (pc *partitionCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// cleanerCollectors returns the metrics of the compaction of logs.
+// cleanerCollectors returns the metrics of the compaction and the scrubbing of logs.
 func cleanerCollectors(logs *log.Manager) []prometheus.Collector {
 	gauge := func(name, help string, value func(log.CleanerStats) float64) prometheus.Collector {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value(logs.CleanerStats()) })
@@ -65,5 +65,11 @@ func cleanerCollectors(logs *log.Manager) []prometheus.Collector {
 			func(s log.CleanerStats) float64 { return float64(s.Failed) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "quorate_broker_compaction_bytes_total", Help: "Bytes that compactions have read and written."},
 			func() float64 { return float64(logs.CleanerStats().Bytes) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "quorate_broker_scrub_bytes_total", Help: "Bytes that the background check of the logs has read."},
+			func() float64 { return float64(logs.ScrubberStats().Bytes) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "quorate_broker_rebuilt_files_total", Help: "Missing or damaged indexes and checkpoints that were built again."},
+			func() float64 { return float64(logs.ScrubberStats().FilesRebuilt) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "quorate_broker_scrub_completed_timestamp_seconds", Help: "Start of the last complete check of all logs, or 0."},
+			func() float64 { return float64(max(0, logs.ScrubberStats().Completed.Unix())) }),
 	}
 }

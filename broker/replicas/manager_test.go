@@ -150,8 +150,10 @@ func TestStartComparesTheDiskByTopicID(t *testing.T) {
 	if err := h.logManager.Shutdown(5); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Remove(filepath.Join(dir, "w-0", "partition.metadata")); err != nil {
-		t.Fatal(err)
+	for _, name := range []string{"partition.metadata", "partition.checksums"} { // both contain the topic id
+		if err := os.Remove(filepath.Join(dir, "w-0", name)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	now := metadatatest.NewWorld(t)
 	now.Put(metadatatest.BrokerRecord(1, 0), metadatatest.TopicRecord("t", 1), metadatatest.PartitionRecord(1, 0, 1, 1), metadatatest.TopicRecord("u", 22), metadatatest.PartitionRecord(22, 0, 1, 1),

@@ -149,6 +149,7 @@ func (c *Config) broker(id Identity, directory image.UUID) broker.Config {
 	cfg.Logs.RetentionInterval = v.Duration("log.retention.check.interval.ms")
 	cfg.Logs.CleanerInterval, cfg.Logs.CleanerKeyBytesMax = v.Duration("log.cleaner.backoff.ms"), v.Int("log.cleaner.dedupe.buffer.size")
 	cfg.Logs.CleanerBytesPerSecondMax = v.Float("log.cleaner.io.max.bytes.per.second")
+	cfg.Logs.ScrubInterval, cfg.Logs.ScrubBytesPerSecondMax = v.Duration("log.scrub.interval.ms"), v.Int("log.scrub.io.max.bytes.per.second")
 	cfg.Kafka.RequestBytesMax = int(v.Int("socket.request.max.bytes"))
 	cfg.Kafka.ControlBytesMax = min(cfg.Kafka.ControlBytesMax, cfg.Kafka.RequestBytesMax)
 	cfg.Kafka.LargeBufferedBytesMax = max(cfg.Kafka.LargeBufferedBytesMax, int64(cfg.Kafka.RequestBytesMax))

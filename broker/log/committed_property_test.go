@@ -112,6 +112,7 @@ func TestCommittedValuesSurviveCompaction(t *testing.T) {
 				r.must(r.WriteCheckpoints())
 				r.kill()
 				l, _ = r.load(foo0)
+				wantWhole(t, l)
 			}
 			want := map[string]string{}
 			for _, a := range all {

@@ -150,6 +150,7 @@ func TestCrashDuringCompaction(t *testing.T) {
 
 				r.start()
 				l, report := r.load(compacted0)
+				wantWhole(t, l)
 				if got := consumed(t, l); !maps.Equal(got, values) || l.LogEndOffset() != 10 || report.CutBytes > 0 {
 					t.Fatalf("killed before change %d, then %d, power cut %v: %v, log end %d, %+v", first, second, power, got, l.LogEndOffset(), report)
 				}

@@ -75,6 +75,7 @@ func TestCompactionKeepsNewestValues(t *testing.T) {
 				high := l.HighWatermark()
 				r.kill()
 				l, _ = r.load(foo0)
+				wantWhole(t, l)
 				l.RaiseHighWatermark(high)
 				if got := l.Bounds().Stable; got != stable {
 					t.Fatalf("after a restart: last stable offset %d, want %d", got, stable)

@@ -1,14 +1,17 @@
 package log_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"runtime"
 	"sync"
 	"testing"
 
 	"github.com/quorate/quorate/broker/log"
 	"github.com/quorate/quorate/broker/log/logtest"
 	"github.com/quorate/quorate/broker/recordbatch"
+	"github.com/quorate/quorate/internal/env/faultenv"
 )
 
 // Readers receive complete batches in order while a leader appends, rolls segments, applies retention and flushes.
@@ -40,7 +43,7 @@ func TestReadsBesideAppends(t *testing.T) {
 			if _, err := l.ApplyRetention(); err != nil {
 				t.Error(err)
 			}
-			if err := r.WriteCheckpoints(); err != nil {
+			if err := errors.Join(r.WriteCheckpoints(), l.Scrub(context.Background(), nil)); err != nil {
 				t.Error(err)
 			}
 		}
@@ -51,8 +54,40 @@ func TestReadsBesideAppends(t *testing.T) {
 	}
 	close(done)
 	readers.Wait()
-	if l.Failure() != nil {
-		t.Error(l.Failure())
+	if wantDamage(t, l); r.ScrubberStats().FilesRebuilt > 0 {
+		t.Errorf("%+v", r.ScrubberStats())
+	}
+}
+
+// Readers get the right batches or ErrDamaged while segments are damaged, scrubbed and repaired, and appends continue.
+func TestReadsBesideRepairs(t *testing.T) {
+	_, twin := filled(t, 3)
+	want := readable(t, twin)
+	r, l := filled(t, 20)
+	ctx, cancel := context.WithCancel(context.Background())
+	var others sync.WaitGroup
+	for i := range int64(2) {
+		others.Go(func() {
+			for at := i; ctx.Err() == nil; at = (at + 3) % 20 {
+				p, err := l.Read(log.Range{Offset: at, UpperBound: at + 1, BytesMax: 500})
+				if err == nil && !bytes.Equal(p, want[at]) || err != nil && !errors.Is(err, log.ErrDamaged) {
+					t.Errorf("read at %d: %x, %v", at, p, err)
+					return
+				}
+				runtime.Gosched()
+			}
+		})
+	}
+	others.Go(func() { fill(t, l, 4, 100) })
+	for offset := int64(19); offset >= 0; offset -= 2 { // the offsets before a repaired one stay in the first file
+		r.damage(faultenv.FlipBit, 0, ".log", offset*oneBatch+70)()
+		scrub(t, l)
+		repairFrom(t, l, twin, 1)
+	}
+	cancel()
+	others.Wait()
+	if wantWhole(t, l); len(readable(t, l)) != 120 {
+		t.Errorf("%d batches", len(readable(t, l)))
 	}
 }
 

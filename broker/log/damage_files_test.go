@@ -267,7 +267,7 @@ func (f *watchedFile) Truncate(size int64) error {
 func watched(t tester) (*rig, *watchedFS, *log.Log) {
 	r := newRig(t)
 	w := &watchedFS{FS: r.disk}
-	r.fs, r.config.Log.KeepDamagedEnd = w, true
+	r.fs = w
 	r.start()
 	l := r.open(foo0)
 	for range 200 {

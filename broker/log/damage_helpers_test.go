@@ -20,7 +20,7 @@ const oneBatch = 78
 func filled(t tester, perSegment int32) (*rig, *log.Log) {
 	r := newRig(t)
 	r.config.Log.SegmentBytesMax, r.config.Log.IndexIntervalBytes = perSegment*oneBatch, 100
-	r.config.Log.KeepDamagedEnd, r.config.Log.RetentionAgeMax = true, -1
+	r.config.Log.RetentionAgeMax = -1
 	r.start()
 	l := r.open(foo0)
 	fill(t, l, 1, 9)
@@ -144,4 +144,12 @@ func withoutEmpty(p []byte) (kept []byte) {
 		}
 	}
 	return kept
+}
+
+// wantWhole checks that a crash has left nothing that counts as damage.
+func wantWhole(t tester, l *log.Log) {
+	t.Helper()
+	wantDamage(t, l)
+	scrub(t, l)
+	wantDamage(t, l)
 }

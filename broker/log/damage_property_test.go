@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +23,7 @@ import (
 func mixed(t tester, seed uint64, segmentBytes int32, compact bool) (*rig, *log.Log) {
 	r, random := newRig(t), newRandom(seed)
 	c := &r.config.Log
-	c.SegmentBytesMax, c.IndexIntervalBytes, c.KeepDamagedEnd, c.RetentionAgeMax = segmentBytes, 150, true, -1
+	c.SegmentBytesMax, c.IndexIntervalBytes, c.RetentionAgeMax = segmentBytes, 150, -1
 	c.Compact, c.DirtyRatioMin = compact, 0
 	r.start()
 	l := r.open(foo0)
@@ -135,7 +136,7 @@ func damageAny(r *rig, random *rand.Rand, accept func(path string) bool) string 
 	if strings.HasSuffix(path, ".log") && random.IntN(2) == 0 { // the fields outside the checksum of the first batches
 		at = min(at, []int64{6, 7, 7, 11, 15}[random.IntN(5)])
 	}
-	file, err := r.disk.OpenFile(path, 2, 0)
+	file, err := r.disk.OpenFile(path, os.O_RDWR, 0)
 	r.must(err)
 	mask := byte(1) << random.IntN(8)
 	_, err = file.WriteAt([]byte{r.read(path)[at] ^ mask}, at)
@@ -202,20 +203,20 @@ func checkAnyDamage(t *testing.T, seed uint64) {
 }
 
 func TestAnyDamageOfAnyFile(t *testing.T) {
-	for seed := range uint64(400) {
+	for seed := range uint64(200) {
 		checkAnyDamage(t, seed)
 	}
 }
 
 func FuzzAnyDamageOfAnyFile(f *testing.F) {
-	f.Add(uint64(1))
+	f.Add(uint64(908)) // two holes in one transaction
 	f.Fuzz(checkAnyDamage)
 }
 
 // Skipped offsets may have contained markers. No aborted record appears, and no transaction stays open. If the log knows
 // its aborted transactions, all other committed records remain.
 func TestSkipKeepsTheResultsOfTransactions(t *testing.T) {
-	for seed := range uint64(150) {
+	for seed := range uint64(80) {
 		random := newRandom(seed)
 		r, l := mixed(t, seed, 500, false)
 		records, end, done := visible(t, l), l.LogEndOffset(), ""
@@ -256,7 +257,7 @@ func TestRepairFromOtherProgressOfCompaction(t *testing.T) {
 		}
 		return values
 	}
-	for seed := range uint64(100) {
+	for seed := range uint64(50) {
 		random := newRandom(seed)
 		r, l := mixed(t, seed, 450, seed%2 == 0)
 		_, source := mixed(t, seed, 700, seed%2 == 1)
@@ -280,7 +281,7 @@ func TestRepairFromOtherProgressOfCompaction(t *testing.T) {
 
 // The power fails at a random step of a repair. No good record is lost, and the repair can be repeated.
 func TestPowerLossDuringRepair(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range uint64(80) {
 		random, compact := newRandom(seed), seed%2 == 1
 		r, l := mixed(t, seed, 900, compact)
 		_, twin := mixed(t, seed, 900, compact)

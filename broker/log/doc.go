@@ -24,6 +24,10 @@
 //
 // [Manager.RunCleaner] compacts the logs with LogConfig.Compact: it removes records whose keys have newer records.
 //
+// [Log.Damaged] returns the offsets whose batches are damaged or missing. Reads, [Log.Scrub] and [Manager.RunScrubber]
+// find them. [Log.Repair] replaces them by the result of [Log.ReadForRepair] on another replica, and [Log.Skip] gives
+// them up. Other damaged files are built again.
+//
 // # Guarantees
 //
 // A batch is written in one call and not synced, because copies on other brokers make it durable. LogConfig.FlushMessages
@@ -35,7 +39,8 @@
 //   - the checkpoints and the marker of a clean shutdown, when they are written
 //
 // If the marker of a clean shutdown is missing, the next start reads and checks every segment from the recovery point
-// on. It truncates the log before the first invalid batch. After a truncation or a deletion, the removed records are
+// on. It truncates the log before the first invalid batch
+// above the recovery point. An invalid batch below it is damage. After a truncation or a deletion, the removed records are
 // never returned again.
 //
 // Always: log start ≤ last stable offset ≤ high watermark ≤ log end.
@@ -58,7 +63,8 @@
 //
 // # Goroutines
 //
-// [Manager.Run] and [Manager.RunCleaner] work on the caller's goroutine. [Manager.Load] and [Manager.Shutdown] start
+// [Manager.Run], [Manager.RunCleaner] and [Manager.RunScrubber]
+// work on the caller's goroutine. [Manager.Load] and [Manager.Shutdown] start
 // Config.LoadsMax goroutines and wait for them. The flush settings start goroutines while syncs are due. An idle log has no goroutine, no timer and no open file: all logs share
 // one cache of at most Config.OpenFilesMax open files. All methods may be called from any goroutine.
 package log

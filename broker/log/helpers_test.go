@@ -67,7 +67,7 @@ var (
 // newRig returns a rig with a formatted directory on a disk in memory.
 func newRig(t tester) *rig {
 	r := &rig{t: t, disk: faultenv.NewDisk(), clock: &clock{now: began}, config: log.DefaultConfig(dataDir), logger: slog.New(slog.DiscardHandler)}
-	r.disk.Now = r.clock.Now
+	r.disk.Now, r.config.Log.KeepDamagedEnd = r.clock.Now, true
 	r.fs = r.disk
 	r.must(r.disk.MkdirAll(dataDir, 0o755))
 	r.must(r.disk.SyncDir("/"))

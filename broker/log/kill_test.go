@@ -199,6 +199,7 @@ func killAt(t *testing.T, point string, nth int, how uint64) {
 			continue
 		}
 		l, _ := r.load(replica)
+		wantWhole(t, l)
 		start, high, end := l.Offsets()
 		if start > high || high > end {
 			t.Fatalf("%s #%d how %d: %s: log start %d, high watermark %d, log end %d", point, nth, how, d.Base, start, high, end)

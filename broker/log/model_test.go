@@ -330,6 +330,9 @@ func (x *machine) resume(before, after model, least int64) {
 	x.checkEpochs()
 	x.checkTransactions()
 	x.checkProducers()
+	if x.random.IntN(2) == 0 { // a scrub writes checksums, so crashes without one are needed too
+		wantWhole(x.t, x.l)
+	}
 }
 
 // lineage returns the batches of a model that the log contains now, or an error that describes the difference.
@@ -433,11 +436,11 @@ func (x *machine) tear() {
 			break
 		}
 	}
+	if least < x.l.RecoveryPoint() {
+		x.resume(x.m, x.m, x.m.end) // a crash does not tear synced records; see TestAnyDamageOfAnyFile
+		return
+	}
 	if rapid.Bool().Draw(x.t, "flip") {
-		if least < x.l.RecoveryPoint() {
-			x.resume(x.m, x.m, x.m.end) // a crash does not tear synced records; see TestAnyDamageOfAnyFile
-			return
-		}
 		if in := at - position; in < 8 || in < 16 && in >= 12 {
 			x.resume(x.m, x.m, x.m.end) // the checksum does not cover offset and leader epoch, only the neighbours limit them
 			return

@@ -1,6 +1,7 @@
 package log_test
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"slices"
@@ -311,4 +312,31 @@ func TestRepairWorkIsLinear(t *testing.T) {
 		}
 		wantSame(t, l, twin)
 	}
+}
+
+// The segment is larger than the reads of a scrub, and so are some batches. The damage is around the end of the first read.
+func TestDamageInALargeSegment(t *testing.T) {
+	build := func() (*rig, *log.Log) {
+		r := newRig(t)
+		r.config.Log.MessageBytesMax = 6 << 20
+		r.start()
+		l := r.open(foo0)
+		for _, size := range []int{4<<20 - 100, 10, 10, 5 << 20, 10} {
+			produce(t, l, 1, logtest.Batch{Values: [][]byte{make([]byte, size)}})
+		}
+		return r, l
+	}
+	_, twin := build()
+	r, l := build()
+	var scrubbed int64
+	r.must(l.Scrub(context.Background(), func(n int64) { scrubbed += n }))
+	if wantDamage(t, l); scrubbed != l.Size() {
+		t.Errorf("the progress is %d of %d bytes", scrubbed, l.Size())
+	}
+	r.damage(faultenv.FlipBit, 0, ".log", 4<<20)()
+	r.damage(faultenv.FlipBit, 0, ".log", 9<<20)()
+	scrub(t, l)
+	wantDamage(t, l, log.Span{Start: 1, End: 2}, log.Span{Start: 3, End: 4})
+	repairFrom(t, l, twin, 1<<20)
+	wantSame(t, l, twin)
 }

@@ -65,6 +65,7 @@
 //
 // [Manager.Run], [Manager.RunCleaner] and [Manager.RunScrubber]
 // work on the caller's goroutine. [Manager.Load] and [Manager.Shutdown] start
-// Config.LoadsMax goroutines and wait for them. The flush settings start goroutines while syncs are due. An idle log has no goroutine, no timer and no open file: all logs share
+// Config.LoadsMax goroutines and wait for them. A scrub reads ahead in one more goroutine.
+// The flush settings start goroutines while syncs are due. An idle log has no goroutine, no timer and no open file: all logs share
 // one cache of at most Config.OpenFilesMax open files. All methods may be called from any goroutine.
 package log

@@ -141,14 +141,14 @@ func (e *examination) inspect() error {
 	} else if e.checked {
 		e.wrongIndex = s.path(kindGaps)
 	}
-	e.file = &window{pace: e.pace}
-	defer e.file.close()
+	e.file = &window{pace: e.pace, readAhead: e.fromDisk}
 	file, err := e.open(f, s.path(kindLog))
 	if e.missing = errors.Is(err, fs.ErrNotExist); !e.missing {
 		if err != nil {
 			return storage("open", s.path(kindLog), err)
 		}
 		defer file.Close()
+		defer e.file.wait()
 		info, err := file.Stat()
 		if err != nil {
 			return storage("stat", s.path(kindLog), err)

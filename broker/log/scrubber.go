@@ -64,7 +64,7 @@ func (m *Manager) updateScrubberStats(change func(s *ScrubberStats)) {
 
 // RunScrubber checks all open logs like [Log.Scrub] until ctx ends. A pass starts every Config.ScrubInterval and reads at
 // most Config.ScrubBytesPerSecondMax. After a restart, it continues where it has stopped. Segments without checksums are
-// checked first. RunScrubber starts no goroutine, and must be called after the logs were loaded.
+// checked first. RunScrubber must be called after the logs were loaded.
 func (m *Manager) RunScrubber(ctx context.Context) {
 	p, interval := &m.scrubber.progress, m.config.ScrubInterval
 	if interval <= 0 {

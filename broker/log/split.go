@@ -95,7 +95,6 @@ func (l *Log) copyBytes(source *segment, from, to int64, path string) error {
 }
 
 func copyWindow(out env.File, w *window, from int64) error {
-	defer w.close()
 	for from < w.size {
 		p := w.at(from, 1)
 		if w.err != nil {

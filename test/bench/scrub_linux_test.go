@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/metrics"
 	"testing"
 	"time"
 
@@ -41,9 +42,9 @@ func BenchmarkScrub(b *testing.B) {
 		b.Fatal(err, l.Failure())
 	}
 	heap := func() float64 {
-		var s runtime.MemStats
-		runtime.ReadMemStats(&s)
-		return float64(s.HeapAlloc) / (1 << 20)
+		s := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+		metrics.Read(s)
+		return float64(s[0].Value.Uint64()) / (1 << 20)
 	}
 	var speed, memory Rounds
 	for b.Loop() {

@@ -56,14 +56,14 @@ func wake(c chan<- struct{}) {
 
 // damagedReplicas returns the hosted replicas that have damage, ordered by partition.
 func (rs *Manager) damagedReplicas() (list []*Replica) {
-	dl := rs.damaged
+	dl, im := rs.damaged, rs.Image() // the image is empty while the logs are loaded
 	dl.mu.Lock()
 	defer dl.mu.Unlock()
 	for _, id := range slices.SortedFunc(maps.Keys(dl.ids), image.PartitionID.Compare) {
 		switch r, err := rs.Get(id); {
 		case err == nil && len(r.partitionLog.Damaged()) > 0:
 			list = append(list, r)
-		case err == nil || !rs.isAssigned(rs.Image())(id): // otherwise the log is about to be hosted
+		case err == nil || im.Offset() > image.Empty().Offset() && !rs.isAssigned(im)(id): // otherwise the log is about to be hosted
 			delete(dl.ids, id)
 		}
 	}

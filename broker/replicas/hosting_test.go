@@ -73,7 +73,7 @@ func newHostingIn(t *testing.T, e *env.Env, dir string) *hosting {
 	}
 	h.taken.Store(image.Empty())
 	cfg := log.DefaultConfig(dir)
-	cfg.OnRemoved = h.removed
+	cfg.OnRemoved, cfg.OnDamage = h.removed, h.damaged.changed
 	logs, err := log.NewManager(e, logger, cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -16,28 +16,32 @@ func TestDamageOfUnsyncedRecordsAfterAKill(t *testing.T) {
 		reboots  bool
 		end      int64
 		damaged  []log.Span
+		dropped  bool
 	}{
-		"last segment":      {faultenv.FlipBit, 15, 2*oneBatch - 1, false, 20, []log.Span{{Start: 16, End: 17}}},
-		"older segment":     {faultenv.FlipBit, 5, 2*oneBatch - 1, false, 20, []log.Span{{Start: 6, End: 7}}},
-		"shortened segment": {faultenv.Shorten, 5, 3 * oneBatch, false, 20, []log.Span{{Start: 8, End: 10}}},
-		"missing segment":   {faultenv.Remove, 5, 0, false, 20, []log.Span{{Start: 5, End: 10}}},
-		"torn last write":   {faultenv.Shorten, 15, 5*oneBatch - 1, false, 19, nil},
-		"power loss":        {faultenv.FlipBit, 15, 2*oneBatch - 1, true, 16, nil},
+		"last segment":       {faultenv.FlipBit, 15, 2*oneBatch - 1, false, 20, []log.Span{{Start: 16, End: 17}}, false},
+		"older segment":      {faultenv.FlipBit, 5, 2*oneBatch - 1, false, 20, []log.Span{{Start: 6, End: 7}}, false},
+		"shortened segment":  {faultenv.Shorten, 5, 3 * oneBatch, false, 20, []log.Span{{Start: 8, End: 10}}, false},
+		"missing segment":    {faultenv.Remove, 5, 0, false, 20, []log.Span{{Start: 5, End: 10}}, false},
+		"torn last write":    {faultenv.Shorten, 15, 5*oneBatch - 1, false, 19, nil, false},
+		"changed last write": {faultenv.FlipBit, 15, 5*oneBatch - 1, false, 19, nil, true},
+		"start of an epoch":  {faultenv.FlipBit, 10, 3*oneBatch - 1, false, 12, nil, true},
+		"power loss":         {faultenv.FlipBit, 15, 2*oneBatch - 1, true, 16, nil, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			r.config.Log.SegmentBytesMax, r.config.Log.KeepDamagedEnd = 5*oneBatch, true
 			r.start()
 			r.must(r.StopReported(3))
-			fill(t, r.open(foo0), 1, 20)
+			fill(t, r.open(foo0), 1, 12)
+			fill(t, r.open(foo0), 4, 8)
 			r.disk.Restart()
 			if r.damage(c.how, c.base, ".log", c.at)(); c.reboots {
 				r.boot("boot-2")
 			}
 			r.start()
-			l, _ := r.load(foo0)
-			if wantDamage(t, l, c.damaged...); l.LogEndOffset() != c.end {
-				t.Errorf("the log ends at %d, want %d", l.LogEndOffset(), c.end)
+			l, found := r.load(foo0)
+			if wantDamage(t, l, c.damaged...); l.LogEndOffset() != c.end || found.Dropped != c.dropped {
+				t.Errorf("the log ends at %d, want %d; dropped: %v", l.LogEndOffset(), c.end, found.Dropped)
 			}
 		})
 	}

@@ -41,6 +41,9 @@ type Recovered struct {
 	// Unsynced is set if all Lost records were above the recovery point, and the shutdown was not clean. This is normal
 	// after a power loss, because the checkpoint of the high watermarks can reach the disk before the records.
 	Unsynced bool
+	// Dropped is set if only the process has crashed, but CutBytes includes more than an incomplete last write. The kernel
+	// or the disk has then lost records.
+	Dropped bool
 }
 
 // load loads the log from its directory.
@@ -58,6 +61,7 @@ func (l *Log) load(clean bool, c checkpointed) (Recovered, error) {
 	r.LogEndOffset = l.LogEndOffset()
 	r.Lost = max(0, c.high-r.LogEndOffset)
 	r.Unsynced = r.Lost > 0 && !clean && r.LogEndOffset >= ld.checkpoint.recovery
+	r.Dropped = ld.notTorn && r.CutBytes > 0
 	return r, nil
 }
 

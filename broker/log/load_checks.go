@@ -31,6 +31,8 @@ type evidence struct {
 	wrongAborted []*segment
 	// salvaged is set if the segment with the recovery point has holes.
 	salvaged bool
+	// notTorn is set if a killed process has left bad bytes that are not an incomplete last write.
+	notTorn bool
 }
 
 // readEvidence reads the checksums and the leader epochs. It creates an empty file for each segment that is known to be
@@ -243,54 +245,6 @@ func (ld *loader) loadLast(s *segment) (ok bool, err error) {
 	ld.end, s.next = end, end
 	s.end.Store(end)
 	return true, ld.loadAborted(s, z, sealed, Span{s.base, end})
-}
-
-// writtenEnd returns the offset below which a missing batch is damage, and not an end that a crash has torn. The first
-// valid bytes of the segment are good, and next is the base offset of the next one.
-//
-// This is the recovery point, unless only the process has crashed. A kill can tear only the last write, so everything
-// before a good batch or another segment was written completely.
-func (ld *loader) writtenEnd(s *segment, next, valid int64) (int64, error) {
-	synced := ld.checkpoint.recovery
-	switch {
-	case !ld.checkpoint.killed || !ld.endKnown || next == noNext && valid == s.size.Load():
-		return synced, nil
-	case next != noNext:
-		return max(synced, next), nil
-	}
-	if torn, err := ld.isTorn(s, valid); torn || err != nil {
-		return synced, err
-	}
-	e := ld.l.plan(s, reading{})
-	e.checked, e.span.End, e.boundary, e.history = false, next, synced, ld.sealedHistory()
-	if err := e.inspect(); err != nil {
-		return 0, err
-	}
-	d := e.draft()
-	end := d.end.Load()
-	if holes := d.holeList(); len(holes) > 0 && holes[len(holes)-1].To == d.size.Load() {
-		end = holes[len(holes)-1].Start
-	}
-	return max(synced, end), nil
-}
-
-// isTorn reports whether the file of a segment ends inside the batch at a position. Its records may then contain bytes that
-// look like good batches.
-func (ld *loader) isTorn(s *segment, position int64) (bool, error) {
-	left := s.size.Load() - position
-	if left < recordbatch.HeaderBytes {
-		return true, nil
-	}
-	file, err := ld.l.handles.acquire(&s.log, false)
-	if err != nil {
-		return false, err
-	}
-	defer ld.l.handles.release(&s.log)
-	header := make([]byte, recordbatch.HeaderBytes)
-	if err := readFull(file, header, position); err != nil && !isUnreadable(err) {
-		return false, s.readError(err)
-	}
-	return int64(needed(header)) > left, nil
 }
 
 // salvage keeps the good batches of a segment in which recovery has found damage below synced, the result of

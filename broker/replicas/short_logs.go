@@ -40,7 +40,7 @@ func (rs *Manager) noteDoubts(im *image.Image, reports []log.LoadReport) (droppe
 			d.add(id, doubt{High: found.LogEndOffset + found.Lost})
 		}
 		dropped = dropped || p.Err == nil && found.LogEndOffset < d.get(id).High ||
-			!found.Clean && (found.SegmentsRemoved > 0 || errors.Is(p.Err, syscall.EIO))
+			!found.Clean && (found.SegmentsRemoved > 0 || found.Dropped || errors.Is(p.Err, syscall.EIO))
 	}
 	return dropped, d.store()
 }

@@ -1,0 +1,84 @@
+package log
+
+import (
+	"os"
+
+	"github.com/quorate/quorate/broker/recordbatch"
+	"github.com/quorate/quorate/fsm/image"
+)
+
+// noEpoch is an unknown leader epoch.
+const noEpoch image.LeaderEpoch = -1
+
+// writtenEnd returns the offset below which a missing batch is damage, and not the end of the log. The first valid bytes of
+// the segment are good, and next is the base offset of the next one.
+//
+// This is the recovery point, unless only the process has crashed. A kill tears only the last write, so the records after a
+// bad batch are real, and they may be the only copy. But the leader epochs of unsynced records are stored only in their
+// batches. So the log still ends at a hole in which a new epoch may start: replicas would compare wrong epochs.
+func (ld *loader) writtenEnd(s *segment, next, valid int64) (int64, error) {
+	synced, size := ld.checkpoint.recovery, s.size.Load()
+	if !ld.checkpoint.killed || valid == size && (next == noNext || ld.end == next) {
+		return synced, nil
+	}
+	// The records of a torn batch can contain bytes that look like good batches.
+	if next == noNext && (size-valid < recordbatch.HeaderBytes || int64(needed(ld.headerAt(s.base, valid))) > size-valid) {
+		return synced, nil
+	}
+	ld.notTorn = true
+	if !ld.endKnown {
+		return synced, nil
+	}
+	e := ld.l.plan(s, reading{})
+	e.checked, e.span.End, e.boundary, e.history = false, next, synced, ld.sealedHistory()
+	if err := e.inspect(); err != nil {
+		return 0, err
+	}
+	d, before := e.draft(), extended(ld.scanned, e.epochs)
+	for _, h := range d.holeList() {
+		earlier, later := epochAt(before, h.Start-1), epochAt(e.epochs, h.End)
+		if earlier == noEpoch && h.Start <= synced {
+			earlier = epochAt(ld.epochs, h.Start-1)
+		}
+		if h.To == d.size.Load() {
+			later = ld.firstEpoch(next)
+		}
+		if h.End > synced && (earlier != later || later == noEpoch) {
+			return max(synced, h.Start), nil
+		}
+	}
+	return max(synced, d.end.Load()), nil
+}
+
+// epochAt returns the leader epoch of an offset, or noEpoch if the entries start after it.
+func epochAt(entries []EpochEntry, offset int64) image.LeaderEpoch {
+	epoch := noEpoch
+	for _, e := range entries {
+		if e.StartOffset <= offset {
+			epoch = e.Epoch
+		}
+	}
+	return epoch
+}
+
+// firstEpoch returns the leader epoch in the first header of a segment, or noEpoch.
+func (ld *loader) firstEpoch(base int64) image.LeaderEpoch {
+	if header := ld.headerAt(base, 0); needed(header) > 0 {
+		return image.LeaderEpoch(header.LeaderEpoch())
+	}
+	return noEpoch
+}
+
+// headerAt returns the bytes of a header at a position of a segment, or nil if they cannot be read.
+func (ld *loader) headerAt(base, position int64) recordbatch.Batch {
+	file, err := ld.l.env.FS.OpenFile(segmentPath(ld.l.dir, base, kindLog), os.O_RDONLY, 0)
+	if err != nil {
+		return nil
+	}
+	defer file.Close()
+	header := make([]byte, recordbatch.HeaderBytes)
+	if readFull(file, header, position) != nil {
+		return nil
+	}
+	return header
+}

@@ -49,11 +49,11 @@ var bugs = []bug{
 	{"a truncation keeps the producer state of the removed batches", "broker/log/truncate.go",
 		"return end, l.reloadProducers(end, noNext)", "if BUG { return end, nil }; return end, l.reloadProducers(end, noNext)"},
 	{"a restart restores producers only from their snapshot", "broker/log/reload_producers.go",
-		"if s.base >= end {", "if s.base >= end || BUG {"},
+		"return true, l.track(b, s, s.base >= unindexed, nowMs)", "if BUG { return true, nil }; return true, l.track(b, s, s.base >= unindexed, nowMs)"},
 	{"the recovery of a log accepts torn batches", "broker/log/recover.go",
 		"if b.Check() != nil {", "if b.Check() != nil && !BUG {"},
 	{"a broker reports a loss of power as a crash of its process", "broker/log/directory_files.go",
-		"case before.BootID == boot:", "case before.BootID == boot || BUG:"},
+		"\tif u := before.Unreported;", "if BUG && stop.Kind == metadatapb.StopKind_STOP_KIND_MACHINE_CRASH { stop.Kind = metadatapb.StopKind_STOP_KIND_PROCESS_CRASH }; if u := before.Unreported;"},
 	{"a replica outside the ISR becomes the leader", "quorum/controller/choose_leader.go",
 		"if c.mode == electUnclean {", "if c.mode == electUnclean || BUG {"},
 	{"a replica that may have lost records stays eligible as the leader", "quorum/controller/partition_change.go",
@@ -76,6 +76,28 @@ var bugs = []bug{
 		"if errs[i] == nil ||", "if errs[i] == nil || BUG ||"},
 }
 
+// storageBugs need faults that can destroy the last copy of a record, so only storage clusters look for them.
+var storageBugs = []bug{
+	{"a log that a power loss has left below its checkpoint counts as lost", "broker/replicas/short_logs.go",
+		"p.Recovered.Unsynced &&", "p.Recovered.Unsynced && !BUG &&"},
+	{"after a power loss, the last leader leads and longer logs are truncated", "quorum/controller/choose_leader.go",
+		"&& c.elector.im.ComparesLogs(c.old) {", "&& c.elector.im.ComparesLogs(c.old) && !BUG {"},
+	{"the unclean recovery does not wait for all replicas", "quorum/controller/report_log_ends.go",
+		"if !complete ||", "if !complete && !BUG ||"},
+	{"compaction removes tombstones and markers that an absent replica lacks", "broker/log/compact_batch.go",
+		"offset < c.removable", "(offset < c.removable || BUG)"},
+	{"a segment that ends before the next one is not damaged", "broker/log/survey.go",
+		"v.span.End != noNext && !v.mayEndEarly", "v.span.End != noNext && !v.mayEndEarly && !BUG"},
+	{"the scrubber ignores a changed bit", "broker/log/survey.go",
+		"return sum == b.CRC()", "return sum == b.CRC() || BUG"},
+	{"a broker trusts its unsynced data after a new mount", "broker/log/directory_files.go",
+		"\tswitch {\n\tcase marker:", "if BUG { mount = before.MountID }; switch {\n\tcase marker:"},
+	{"with flush.messages=1, the high watermark does not wait for the leader's sync", "broker/partition/high_watermark.go",
+		"candidate := s.LogEndOffset - s.Unsynced", "candidate := s.LogEndOffset - s.Unsynced; if BUG { candidate = s.LogEndOffset }"},
+	{"after a kill, a log is truncated at a damaged batch before good ones", "broker/log/killed.go",
+		"if !ld.endKnown {", "if !ld.endKnown || BUG {"},
+}
+
 // TestBugsApply checks that the files still contain the code that the planted bugs change.
 func TestBugsApply(t *testing.T) {
 	if _, err := plant("../.."); err != nil {
@@ -86,7 +108,7 @@ func TestBugsApply(t *testing.T) {
 // plant returns the content of the changed and added files, by path. root is the directory of the module.
 func plant(root string) (map[string]string, error) {
 	files := map[string]string{}
-	for _, b := range bugs {
+	for _, b := range slices.Concat(bugs, storageBugs) {
 		path := filepath.Join(root, b.file)
 		if files[path] == "" {
 			content, err := os.ReadFile(path)
@@ -141,12 +163,12 @@ func (c *campaign) runBugs(text string) (err error) {
 	}
 	fmt.Print("| planted bug | rounds (median) | found as |\n| --- | --- | --- |\n")
 	missed := 0
-	for _, b := range bugs {
+	for _, b := range slices.Concat(bugs, storageBugs) {
 		if !strings.Contains(b.name, text) {
 			continue
 		}
 		c.bug = b.name
-		rounds, failure := c.detect()
+		rounds, failure := c.detect(slices.Contains(storageBugs, b))
 		if rounds == nil {
 			missed++
 			fmt.Printf("| %s | not found in %d | |\n", b.name, undetectedMax)
@@ -162,9 +184,13 @@ func (c *campaign) runBugs(text string) (err error) {
 
 // detect runs clusters until enough of them have failed. It returns the sorted numbers of rounds between the failures, and
 // the last failure.
-func (c *campaign) detect() (rounds []int, failure string) {
+func (c *campaign) detect(storage bool) (rounds []int, failure string) {
 	for since := 0; len(rounds) < detections; c.seed++ {
-		r, _, _ := c.process(Plan{Seed: c.seed})
+		p := Plan{Seed: c.seed}
+		if storage != (p.flavour() == storageFlavour) {
+			continue
+		}
+		r, _, _ := c.process(p)
 		if since += max(r.Rounds, 1); r.Error != "" {
 			rounds, failure, since = append(rounds, since), r.Error, 0
 			fmt.Fprintf(os.Stderr, "seed %d: %.200q\n", c.seed, r.Error)

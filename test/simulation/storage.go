@@ -33,7 +33,7 @@ const (
 var ledgerTopics = []string{looseTopic, syncedTopic}
 
 // identityFiles are the files whose damage may keep a broker from starting. The operator then replaces its directory.
-var identityFiles = []string{"meta.properties", ".quorate_life", "partition.metadata"}
+var identityFiles = []string{"meta.properties", ".quorate_life", "metadata-offset-checkpoint"}
 
 // storage is the workload and the operator of a cluster whose faults can destroy the last copy of a record. It checks the
 // promise: a record with a good copy is served and ends on all replicas, and no wrong record is served after a repair.

@@ -70,19 +70,22 @@ type source struct {
 	address string
 }
 
-// sourcesOf returns the other replicas of a partition, those in service first. Unregistered brokers are not sources: by
-// removing a registration, the operator states that its data is gone.
+// sourcesOf returns the other replicas of a partition: the members of the ISR, then the others in service, then the fenced
+// ones. Unregistered brokers are not sources: by removing a registration, the operator states that its data is gone.
 func sourcesOf(im *image.Image, p image.Partition, self image.BrokerID) []source {
-	var active, fenced []source
+	var inSync, behind, fenced []source
 	for _, id := range image.Without(p.Replicas, self) {
 		switch b, ok := im.Broker(id); {
-		case ok && b.Fenced:
+		case !ok:
+		case b.Fenced:
 			fenced = append(fenced, source{id, b.Address("GRPC")})
-		case ok:
-			active = append(active, source{id, b.Address("GRPC")})
+		case image.Contains(p.ISR, id):
+			inSync = append(inSync, source{id, b.Address("GRPC")})
+		default:
+			behind = append(behind, source{id, b.Address("GRPC")})
 		}
 	}
-	return append(active, fenced...)
+	return slices.Concat(inSync, behind, fenced)
 }
 
 // round tries to repair each damaged replica. If damage remains, it returns the time until the next round.

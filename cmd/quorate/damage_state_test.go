@@ -230,6 +230,25 @@ func TestDamagedMarkersComeFromAnotherReplica(t *testing.T) {
 	}, quoratetest.Brokers(2))
 }
 
+// The transaction keeps its result, although no replica has its marker.
+func TestLostMarkerIsReplaced(t *testing.T) {
+	for _, offset := range []int64{1, 3} {
+		withDisks(t, func(d *disks) {
+			d.does("topic create t --replica-assignment 1:2", 0)
+			d.abortAndCommit()
+			d.Corrupt(1, quoratetest.Record("t", 0, offset), quoratetest.FlipBit)
+			d.Corrupt(2, quoratetest.Record("t", 0, offset), quoratetest.FlipBit)
+			d.does("topic verify t", 1)
+			d.soon("partition skip-lost t-0", 0)
+			for _, broker := range []int{1, 2} {
+				d.lead(broker, "t")
+				d.wantCommitted(4, "b=committed")
+			}
+			d.soon("status", 0, "healthy")
+		}, quoratetest.Brokers(2))
+	}
+}
+
 // Broker 2 has compacted nothing. Broker 3 has copied a log in which compaction has removed all records of one leader
 // epoch, and the last records that broker 2 has. Broker 1, which has compacted it, is away during the repair.
 func TestCompactedReplicasRepairEachOther(t *testing.T) {
@@ -260,7 +279,7 @@ func TestCompactedReplicasRepairEachOther(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		d.Corrupt(2, quoratetest.Record("t", 0, 0), quoratetest.FlipBit)
 		d.damage(3, quoratetest.FlipBit, 5, 6)
-		d.soon("topic verify t", 1, "are damaged")
+		d.soon("topic verify t", 1, "are damaged", "\n\nchecked 1 replicas")
 		d.Restart(2)
 		d.soon("topic verify t", 3, "checked 2 replicas")
 		for name := range d.Files(2) {

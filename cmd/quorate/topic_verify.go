@@ -169,7 +169,8 @@ func (a *app) printVerified(checks []*partitionCheck, bytes int64) error {
 		a.printf("checked %d replicas of %d partitions, %s: no damage and no difference", replicas, len(checks), inspect.Size(bytes))
 	default:
 		t.print()
-		a.printf("\nchecked %d replicas of %d partitions, %s; quorate status shows what is not repaired", replicas, len(checks), inspect.Size(bytes))
+		a.printf("")
+		a.printf("checked %d replicas of %d partitions, %s; quorate status shows what is not repaired", replicas, len(checks), inspect.Size(bytes))
 	}
 	if found > 0 {
 		return shown{exitRefused}

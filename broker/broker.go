@@ -47,6 +47,7 @@ type Broker struct {
 	follower     *metadata.Follower
 	lifecycle    *lifecycle.Lifecycle
 	kept         *metadata.AppliedPosition
+	quorum       *metadata.KnownQuorum
 	logs         *log.Manager
 	replicas     *replicas.Manager
 	alter        *alterpartition.Manager
@@ -121,6 +122,7 @@ func New(cfg Config, e *env.Env, logger *slog.Logger) (*Broker, error) {
 // makeParts creates the components of the broker and connects them.
 func (b *Broker) makeParts() error {
 	b.kept = metadata.NewAppliedPosition(b.env, b.cfg.LogDir, b.log)
+	b.quorum = metadata.NewKnownQuorum(b.env.FS, b.cfg.LogDir, b.client, b.log)
 	b.lifecycle = lifecycle.New(lifecycle.Config{
 		ID: b.cfg.ID, HeartbeatInterval: b.cfg.HeartbeatInterval, SessionTimeout: b.cfg.SessionTimeout,
 		ControlledShutdown: b.cfg.ControlledShutdown, ControlledShutdownMaxWait: b.cfg.ControlledShutdownMaxWait,

@@ -166,6 +166,7 @@ func (b *Broker) registered(epoch image.BrokerEpoch, _ image.MetadataOffset) err
 // answered is called with each response to a heartbeat. It passes the committed offset and the active controller to the
 // [metadata.Follower].
 func (b *Broker) answered(a *controllerpb.BrokerHeartbeatResponse) {
+	b.quorum.Confirm()
 	b.follower.Observe(image.LineageNumber(a.Lineage), image.MetadataOffset(a.CommittedOffset), a.ActiveController)
 	fenced := 0.0
 	if a.IsFenced {

@@ -38,6 +38,9 @@ func (b *Broker) prepare() error {
 	}
 	b.replicas.LoadUsedLogs()
 	b.keptAt.Store(&kept)
+	if kept.Offset >= 0 { // an operator who removes the position releases the broker from its quorum too
+		b.quorum.Load()
+	}
 	if b.stopped, err = b.logs.Start(b.incarnation); err != nil {
 		return err
 	}
@@ -84,6 +87,7 @@ func (b *Broker) start(ctx context.Context, grpcLn net.Listener) *stages {
 		}
 	})
 	s.metadata.run(b.kept.Run)
+	s.metadata.run(b.quorum.Run)
 	ended := make(chan struct{})
 	s.ended = ended
 	s.life.run(func(context.Context) {

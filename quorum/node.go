@@ -39,6 +39,8 @@ const (
 	snapshotIntervalMax = 15 * time.Second
 	// serverStopWait limits how long the node waits for running gRPC calls when it stops.
 	serverStopWait = time.Second
+	// newLogEntriesMax is the length of a log without metadata: the initial configuration, and the entry of an election.
+	newLogEntriesMax = 2
 )
 
 // Node is a controller. Create it with New. It works while Run runs.
@@ -68,6 +70,8 @@ type Node struct {
 	// tail and members contain information about other controllers that is not in this node's image.
 	tail    logTail
 	members memberList
+	// compared is closed when the node may serve requests, because it has searched for another quorum.
+	compared chan struct{}
 	// open reports whether Raft runs. Otherwise most methods of raft must not be called.
 	open atomic.Bool
 }
@@ -85,6 +89,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{cfg: cfg, fsm: &machine{FSM: inner}, replaying: make(chan struct{}, replaysMax), members: memberList{lock: make(chan struct{}, 1)}}
+	n.compared = make(chan struct{})
 	if err := n.makeHistory(); err != nil {
 		return nil, err
 	}
@@ -169,6 +174,8 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	n.processes = n.newBrokerProcesses(running)
 	var parts sync.WaitGroup
 	parts.Go(n.processes.wait)
+	isNew := n.fsm.Image().Offset() == image.NoOffset && n.raft.LastIndex() <= newLogEntriesMax
+	parts.Go(func() { n.watchOtherQuorums(running, isNew) })
 	parts.Go(func() { n.loop.Run(running) })
 	parts.Go(func() { n.raft.Run(running) })
 	parts.Go(func() { n.keepRegistered(running) })
@@ -325,6 +332,11 @@ func (n *Node) Notice() string { return n.fsm.Image().Lineage().Notice() }
 func (n *Node) Ready() (ok bool, reason string) {
 	if !n.open.Load() {
 		return false, "the node is starting or stopping"
+	}
+	select {
+	case <-n.compared:
+	default:
+		return false, "the bootstrap servers are asked whether the cluster already has a quorum"
 	}
 	_, _, known := n.raft.Leader()
 	isMember, removed, why := n.memberState()

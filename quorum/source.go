@@ -89,6 +89,10 @@ func (n *Node) Status() *controllerpb.NodeStatusResponse {
 	}
 	response.State = strings.ToLower(n.raft.State().String())
 	response.ActiveController = n.ActiveController()
+	response.LastLogIndex = n.raft.LastIndex()
+	if im.BrokerCount() > 0 || n.hasReplayed.Load() || n.loop.Active() != nil {
+		response.RegisteredBrokers = new(int32(im.BrokerCount()))
+	}
 	response.Changes = n.membership.Changes()
 	if contact, ok := n.raft.LastContact(); ok {
 		response.LastContactMs = contact.Milliseconds()

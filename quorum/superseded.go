@@ -31,6 +31,8 @@ func (n *Node) supersededState() (state, why string) {
 	switch s := n.raft.Superseded(); {
 	case !removed:
 		return "", ""
+	case s != nil && s.Foreign:
+		return stateForeign, why
 	case s != nil && s.Stale:
 		return stateStale, why
 	case s != nil && !s.Removed:
@@ -55,6 +57,11 @@ func (n *Node) isAnsweredAlways(method string) bool {
 // refuseOlder returns an error if this controller has left the quorum, or if the caller has seen a newer lineage of the
 // metadata log than this node has.
 func (n *Node) refuseOlder(ctx context.Context) error {
+	select {
+	case <-n.compared:
+	case <-ctx.Done():
+		return refusal(ctx.Err(), nil)
+	}
 	if s := n.raft.Superseded(); s != nil {
 		return n.supersededRefusal(s, false)
 	}

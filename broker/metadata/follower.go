@@ -69,7 +69,9 @@ type Follower struct {
 	// position that this broker has ever applied. The first stream raises it to the position of its controller.
 	// Metadata of an older lineage (before the last offline recovery of the quorum) is never accepted.
 	least image.Position
-	begun bool
+	// applied is the highest position that an earlier process of this broker has applied.
+	applied image.Position
+	begun   bool
 	// foreign contains the controllers that refused the stream because they belong to another cluster. It is used only
 	// until the first stream has started.
 	foreign  map[string]bool
@@ -193,7 +195,7 @@ func (h *quorumState) activeAddress() string {
 // ends. It returns an error if this version of the program cannot read an entry, or if all configured controllers
 // belong to another cluster.
 func (fo *Follower) Run(ctx context.Context, least image.Position) error {
-	fo.least = least
+	fo.least, fo.applied = least, least
 	backoff := followBackoffMin
 	for ctx.Err() == nil {
 		address, again := fo.cands.next(controllerAddresses(fo.addresses, fo.image()), fo.quorum.activeAddress())
@@ -219,8 +221,20 @@ func (fo *Follower) Run(ctx context.Context, least image.Position) error {
 			backoff = followBackoffMin
 		}
 		fo.logEnd(address, err)
+		if !fo.isUp && fo.applied.Offset >= 0 && (errors.Is(err, ErrDiverged) || errors.Is(err, ErrStreamGap)) {
+			fo.startOver()
+		}
 	}
 	return nil
+}
+
+// startOver drops an image that the broker has not used yet, because it may come from another quorum.
+func (fo *Follower) startOver() {
+	fo.quorum.mu.Lock()
+	fo.quorum.committed, fo.quorum.active = image.NoPosition, nil
+	fo.quorum.mu.Unlock()
+	fo.least, fo.begun = fo.applied, false
+	fo.put(image.Empty())
 }
 
 // judgeCluster returns [ErrForeignCluster] if no stream has ever started and every configured controller has refused
@@ -281,6 +295,7 @@ func streamEndReason(err error) string {
 	}{
 		{ErrStreamSilent, "silent"}, {ErrStreamBehind, "behind"}, {ErrStreamGap, "gap"},
 		{ErrDiverged, "diverged"}, {ErrOldLineage, "old_lineage"}, {ErrSnapshotOld, "old_snapshot"}, {ErrLogBroken, "broken"},
+		{client.ErrOtherQuorum, "other_quorum"},
 	} {
 		if errors.Is(err, k.err) {
 			return k.name

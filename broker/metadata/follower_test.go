@@ -369,3 +369,32 @@ func TestFollowerAppliesOnlyCompleteSnapshots(t *testing.T) {
 		})
 	}
 }
+
+// A restarted broker first reaches a controller with another log, which is shorter or longer than the applied one. It
+// does not use that log, and catches up with the next controller.
+func TestFollowerLeavesAnotherLogAtItsStart(t *testing.T) {
+	for _, entries := range []int{1, 9} {
+		synctest.Test(t, func(t *testing.T) {
+			ml, other := metadatatest.NewLog().Topics(t, 3), metadatatest.NewLog()
+			for i := range entries {
+				other.Append(t, metadatatest.TopicRecord(fmt.Sprint("other", i), byte(100+i)))
+			}
+			last := ml.Entries[2]
+			applied := image.Position{Offset: image.MetadataOffset(last.BaseOffset) + image.MetadataOffset(last.Records) - 1, Chain: image.Chain(last.Chain)}
+			up := make(chan image.Position, 1)
+			fc := &fakeControllers{scripts: map[string]func(*fakeStream, *controllerpb.FollowRequest){"c1": serve(other), "c2": serve(ml), "c3": serve(ml)}}
+			_, stop := followFixture(t, fc, func(fo *Follower) {
+				fo.least, fo.caughtUp = applied, func() { up <- fo.image().Position() }
+			})
+			defer stop()
+			select {
+			case at := <-up:
+				if at != applied {
+					t.Errorf("%d other entries: caught up at %v, want %v", entries, at, applied)
+				}
+			case <-time.After(5 * time.Second):
+				t.Errorf("%d other entries: not caught up; streams: %v", entries, fc.opened)
+			}
+		})
+	}
+}

@@ -10,9 +10,13 @@ import (
 	"github.com/quorate/quorate/quorum/client"
 )
 
-// Via returns a function that opens metadata streams through the connections of a client.
+// Via returns a function that opens metadata streams through the connections of a client. It refuses controllers of
+// another quorum than the one that the client uses.
 func Via(c *client.Client) Open {
 	return func(ctx context.Context, address string, r *controllerpb.FollowRequest) (Stream, error) {
+		if err := c.CheckQuorum(ctx, address); err != nil {
+			return nil, err
+		}
 		conn, err := c.ConnTo(certs.AnyController, address)
 		if err != nil {
 			return nil, err

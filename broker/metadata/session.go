@@ -19,7 +19,7 @@ func (fo *Follower) follow(ctx context.Context, address string) error {
 		fo: fo, address: address,
 		frames: make(chan frameOrError), done: ctx.Done(),
 		silence: time.NewTimer(streamSilenceMax), behind: time.NewTimer(time.Hour),
-		target: image.NoPosition, lineage: fo.lineage(),
+		target: image.NoPosition, sent: image.NoPosition, lineage: fo.lineage(),
 	}
 	fw.behind.Stop()
 	var reader sync.WaitGroup
@@ -52,6 +52,8 @@ type session struct {
 	behind  *time.Timer // fires if target was not reached in time
 	target  image.Position
 	lineage image.LineageNumber // the newest lineage when the stream started
+	// sent is the newest position that the controller has reported as its own.
+	sent image.Position
 	// taking is set when the first frame of the stream was received.
 	taking bool
 }
@@ -103,6 +105,10 @@ func (fw *session) next() (*controllerpb.FollowFrame, error) {
 		case <-fw.silence.C:
 			return nil, fmt.Errorf("%w: %s sent nothing for %v", ErrStreamSilent, fw.address, streamSilenceMax)
 		case <-fw.behind.C:
+			if fw.target == fw.fo.applied && fw.sent.Compare(fw.target) >= 0 { // a start can take long, and this controller has the entries
+				fw.behind.Reset(streamBehindMax)
+				continue
+			}
 			return nil, fmt.Errorf("%w: %s has sent up to offset %d, although %d has been committed for %v",
 				ErrStreamBehind, fw.address, fw.fo.image().Offset(), fw.target.Offset, streamBehindMax)
 		case <-fw.fo.quorum.changed:
@@ -122,7 +128,11 @@ func (fw *session) aim() {
 	}
 	fw.behind.Stop()
 	fw.target = image.NoPosition
-	if committed := fw.fo.quorum.position(); committed.Compare(at) > 0 {
+	committed := fw.fo.quorum.position()
+	if fw.fo.applied.Compare(committed) > 0 { // otherwise a controller of another quorum could keep the stream for ever
+		committed = fw.fo.applied
+	}
+	if committed.Compare(at) > 0 {
 		fw.target = committed
 		fw.behind.Reset(streamBehindMax)
 	}
@@ -157,6 +167,7 @@ func (fw *session) takePosition(p *controllerpb.StreamPosition) error {
 	if err := fw.checkLineage(there.Lineage); err != nil {
 		return err
 	}
+	fw.sent = there
 	fo.quorum.observe(there.Lineage, image.NoOffset, p.ActiveController)
 	if there.Compare(at) == 0 {
 		if there.IsAlarm(at) {
@@ -181,9 +192,18 @@ func (fw *session) takeEntry(f *controllerpb.EntryFrame) error {
 	if err != nil {
 		return fmt.Errorf("%w (raft index %d, from %s)", err, f.RaftIndex, fw.address)
 	}
+	if applied := fw.fo.applied; bypasses(at.Position(), next.Position(), applied) {
+		return fmt.Errorf("%w: this broker has applied %v, but the log of %s has another entry there", ErrDiverged, applied, fw.address)
+	}
 	fw.fo.diverged.Store(nil)
 	fw.fo.put(next)
 	return nil
+}
+
+// bypasses reports whether the entry between two positions shows that its log does not contain a third position. A
+// position without a chain cannot be checked.
+func bypasses(from, to, p image.Position) bool {
+	return p.Chain != 0 && from.Lineage == p.Lineage && from.Offset < p.Offset && to.Offset >= p.Offset && to != p
 }
 
 // takeSnapshot reads a complete snapshot and replaces the image. part is the first part of the snapshot.

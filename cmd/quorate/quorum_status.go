@@ -62,7 +62,7 @@ func (a *app) quorumStatus(ctx context.Context) error {
 	if !ok {
 		return noStatus(answers)
 	}
-	for _, alarm := range view.Alarms() {
+	for _, alarm := range slices.Concat(view.Alarms(), view.Problems, view.Repairs) {
 		a.warn("%s", alarm)
 	}
 	for _, n := range view.Nodes {

@@ -84,6 +84,9 @@ func (a *app) printStatus(s *inspect.Status) {
 	if text := s.InsecureText(); text != "" {
 		details = append(details, [2]string{"Insecure", a.alert(text + ": other machines need no authentication")})
 	}
+	for _, repair := range s.Quorum.Repairs {
+		details = append(details, [2]string{"Repaired", repair})
+	}
 	a.printDetails(details)
 	a.printf("")
 	if len(s.Attention) == 0 {

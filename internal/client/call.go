@@ -67,6 +67,7 @@ func (c *Client) Do(ctx context.Context, repeat Repeat, request func(context.Con
 		}
 		return because(err, last)
 	}
+	c.forgetDisconnected()
 	wait := roundWaitMin
 	for unanswered := 0; ; {
 		active, err := c.Active(ctx)

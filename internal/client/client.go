@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security/certs"
@@ -47,6 +48,9 @@ type Client struct {
 	epoch   rank        // the highest rank of all controllers that were used
 	round   *round      // the current search
 	closed  bool
+	// home is the newest status from the quorum that the client uses, or nil. See [Client.Pin] for pinned.
+	home   *nodeStatus
+	pinned bool
 	// foreign contains addresses that belong to another cluster, with the id of that cluster. Each was logged once.
 	foreign map[string]string
 }
@@ -177,14 +181,27 @@ func (c *Client) Active(ctx context.Context) (Controller, error) {
 }
 
 // follow makes a the controller to which the client sends requests.
-func (c *Client) follow(a Controller) {
+func (c *Client) follow(a Controller, status *nodeStatus) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.home == nil {
+		c.home = status
+	}
 	if c.active == nil || *c.active != a {
 		c.logger.Debug("following the active controller", "id", a.ID, "address", a.Address, "controllerEpoch", a.ControllerEpoch)
 	}
 	c.active = &a
 	c.epoch = c.epoch.orHigher(a.rank())
+}
+
+// forgetDisconnected forgets the active controller if its connection has ended. Another controller may listen at its
+// address now.
+func (c *Client) forgetDisconnected() {
+	if a, ok := c.Cached(); ok {
+		if cc, err := c.ConnTo(certs.AnyController, a.Address); err == nil && cc.GetState() != connectivity.Ready {
+			c.forget(a)
+		}
+	}
 }
 
 // forget is called for a controller that has refused a request because it is not active, or has not answered. If the

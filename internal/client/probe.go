@@ -71,8 +71,16 @@ type sweep struct {
 	answered int // number of answers without an error
 }
 
-// majority reports whether more than half of the controllers have answered.
-func (s *sweep) majority() bool { return 2*s.answered > len(s.asked) }
+// majority reports whether more than half of the controllers have answered. Those of other quorums do not count.
+func (s *sweep) majority() bool {
+	controllers := len(s.asked)
+	for _, a := range s.answers {
+		if errors.Is(a.Err, ErrOtherQuorum) {
+			controllers--
+		}
+	}
+	return 2*s.answered > controllers
+}
 
 // newest returns the highest rank in all responses. It also includes the lineages in responses that name no active
 // controller. This is necessary after an offline recovery of the quorum: a controller may still be active in the old
@@ -163,6 +171,7 @@ func (c *Client) sweep(ctx context.Context, enough func(*sweep) bool, grace time
 			if a.Err == nil {
 				s.answered++
 				ask(c.learnFrom(a))
+				s.dropDisplaced()
 			}
 		case <-over:
 			s.noteSilent("did not answer in time")
@@ -212,8 +221,12 @@ func (c *Client) ask(ctx context.Context, address string) Answer {
 		c.warnForeign(address, status.GetClusterId())
 		return Answer{Address: address, Err: &NoStatusError{Reason: fmt.Sprintf("belongs to cluster %s, not to %s", status.GetClusterId(), c.cfg.ClusterID)}}
 	}
+	a := Answer{Address: address, Status: status}
+	if !c.admit(a) {
+		return otherQuorum(a)
+	}
 	c.recordLineage(lineageOf(status))
-	return Answer{Address: address, Status: status}
+	return a
 }
 
 // warnForeign logs once that an address belongs to another cluster.
@@ -269,13 +282,13 @@ func (c *Client) search(r *round, grace time.Duration) {
 	floor := c.epoch.orHigher(rank{lineage: c.newest.Load()})
 	c.mu.Unlock()
 	s := c.sweep(c.ctx, func(s *sweep) bool {
-		_, found := s.activeController(floor)
-		return found && (s.majority() || len(s.answers) == len(s.asked))
+		active, found := s.activeController(floor)
+		return found && (s.majority() || len(s.answers) == len(s.asked)) && !s.awaitsStranger(c.cfg.Controllers, s.answerOf(active.Address).Status)
 	}, grace)
 	found, ok := s.activeController(floor)
 	if ok {
 		r.found = found
-		c.follow(found)
+		c.follow(found, s.answerOf(found.Address).Status)
 	} else if r.err = s.denied(); r.err == nil {
 		r.err = &NoControllerError{Reason: errors.New(s.why())}
 	}

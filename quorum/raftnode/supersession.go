@@ -26,6 +26,7 @@ const supersededFile = "superseded.json"
 //
 //   - An offline recovery has started a newer lineage of the log without this server.
 //   - The server was removed from the quorum.
+//   - The server belongs to a second quorum with the same cluster id.
 //   - The server's directory is empty or an older copy of itself.
 //
 // If such a server accepted new entries, they would be lost.
@@ -36,6 +37,9 @@ type Superseded struct {
 	Own     int32 `json:"ownLineage"`
 	// Removed reports whether the server was removed from the quorum.
 	Removed bool `json:"removed"`
+	// Foreign reports whether the server belongs to a second quorum with the id of an existing cluster. Removed is set
+	// too, so that earlier releases do not start Raft in this directory either.
+	Foreign bool `json:"foreign,omitempty"`
 	// Stale reports whether the server's directory is empty or an older copy of itself, so that it lacks acknowledged
 	// entries. This is not stored on disk. At its next start the server asks the other voters again.
 	Stale bool `json:"-"`
@@ -53,6 +57,10 @@ type Superseded struct {
 func (s Superseded) Reason(me ServerID) string {
 	if s.Stale {
 		return fmt.Sprintf("this controller takes no part in Raft: the log of %s has a start of this controller that its data directory does not have; %s", s.By, staleAction(me.String()))
+	}
+	if s.Foreign {
+		return fmt.Sprintf("this controller was formatted as a new quorum, but the cluster already has a quorum with another history (%s): stop it, format another directory with "+
+			"`quorate format --no-initial-controllers`, start it and add it with `quorate quorum add %d`; a new cluster needs a new cluster id", s.By, me.NodeID)
 	}
 	if s.Removed {
 		return fmt.Sprintf("according to %s, this controller was removed from the quorum; it cannot return with directory %s: stop it, or format another directory with "+

@@ -27,6 +27,9 @@ type Quorum struct {
 	// Outsider is -1 if a member of the quorum has answered. Otherwise it is the id of the controller whose status is
 	// shown, although it is not part of the quorum.
 	Outsider int32
+	// Problems are those of the controllers' own files, and controllers of another quorum. Repairs describes the damage
+	// that controllers have repaired since their start.
+	Problems, Repairs []string
 }
 
 // Controller is the state of one controller. Unknown numbers are -1.
@@ -68,7 +71,9 @@ const unreachable = "unreachable"
 func NewQuorum(answers []client.Answer) (v Quorum, ok bool) {
 	var statuses []client.Answer
 	for _, s := range answers {
-		if s.Err == nil && !slices.ContainsFunc(statuses, func(other client.Answer) bool { return other.Status.GetNodeId() == s.Status.GetNodeId() }) {
+		if s.Err == nil && !slices.ContainsFunc(statuses, func(other client.Answer) bool {
+			return other.Status.GetNodeId() == s.Status.GetNodeId() && bytes.Equal(other.Status.GetDirectoryId(), s.Status.GetDirectoryId())
+		}) {
 			statuses = append(statuses, s)
 		}
 	}
@@ -87,6 +92,7 @@ func NewQuorum(answers []client.Answer) (v Quorum, ok bool) {
 	if named := best.GetActiveController(); named != nil {
 		v.Active, v.Epoch = named.GetNodeId(), named.GetControllerEpoch()
 	}
+	v.Problems, v.Repairs = controllerProblems(answers)
 	v.Removed, v.Changes = best.GetRemoved(), best.GetChanges()
 	for _, m := range best.GetMembers() {
 		v.Nodes = append(v.Nodes, Controller{ID: m.GetNodeId(), Member: true, Voter: m.GetVoter(), State: unreachable, Index: -1, Offset: -1, ContactMs: -1, DirectoryID: m.GetDirectoryId()})
@@ -113,8 +119,9 @@ func (v *Quorum) Newest() Controller {
 //   - The controller was removed.
 //   - An offline recovery excluded the controller.
 //   - The controller's data directory is empty or was replaced by an older copy.
+//   - The controller was formatted as a second quorum.
 func isExcluded(s *controllerpb.NodeStatusResponse) bool {
-	return slices.Contains([]string{"removed", "superseded", "stale"}, s.GetState())
+	return slices.Contains([]string{"removed", "superseded", "stale", "foreign"}, s.GetState())
 }
 
 // rank returns 1 for the status of a quorum member, and 0 for the status of a controller outside the quorum.
@@ -140,7 +147,7 @@ func (v *Quorum) add(answer client.Answer) {
 	n.Address, n.Listeners = answer.Address, s.GetListeners()
 	n.State, n.Index, n.Offset, n.Chain = s.GetState(), int64(s.GetAppliedIndex()), s.GetMetadataOffset(), s.GetChain()
 	n.ContactMs, n.Lineage, n.Reason = s.GetLastContactMs(), s.GetLineage(), s.GetStateReason()
-	if n.ID == v.Active {
+	if n.ID == v.Active && n.Member {
 		v.Offset, v.Chain = n.Offset, n.Chain
 	}
 }
@@ -151,7 +158,7 @@ func (v *Quorum) Alarms() []string {
 	var out []string
 	for i, x := range v.Nodes {
 		for _, y := range v.Nodes[:i] {
-			if x.Offset >= 0 && x.Lineage == y.Lineage && x.Offset == y.Offset && x.Chain != y.Chain {
+			if x.Offset >= 0 && x.State != "foreign" && y.State != "foreign" && x.Lineage == y.Lineage && x.Offset == y.Offset && x.Chain != y.Chain {
 				out = append(out, fmt.Sprintf("nodes %d and %d have different chains at metadata offset %d: their logs differ; stop one and compare metadata dumps", y.ID, x.ID, x.Offset))
 			}
 		}

@@ -193,6 +193,9 @@ func (s *Status) findProblems() {
 	for _, alarm := range s.Quorum.Alarms() {
 		need("quorate quorum status -o wide", "%s", alarm)
 	}
+	for _, problem := range s.Quorum.Problems {
+		need("quorate quorum status", "%s", problem)
+	}
 	for _, n := range s.Quorum.Nodes {
 		switch {
 		case n.Reason != "":

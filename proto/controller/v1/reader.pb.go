@@ -2993,7 +2993,8 @@ type NodeStatusResponse struct {
 	NodeId      int32                  `protobuf:"varint,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	DirectoryId []byte                 `protobuf:"bytes,3,opt,name=directory_id,json=directoryId,proto3" json:"directory_id,omitempty"`
 	Roles       []string               `protobuf:"bytes,4,rep,name=roles,proto3" json:"roles,omitempty"`
-	// For a controller: leader, follower, candidate, shutdown, removed or superseded. For a broker: its lifecycle state.
+	// For a controller: leader, follower, candidate, shutdown, removed, superseded, stale or foreign. For a broker: its
+	// lifecycle state.
 	State            string            `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
 	ActiveController *ActiveController `protobuf:"bytes,6,opt,name=active_controller,json=activeController,proto3,oneof" json:"active_controller,omitempty"`
 	AppliedIndex     uint64            `protobuf:"varint,7,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
@@ -3021,6 +3022,14 @@ type NodeStatusResponse struct {
 	// Pending changes of the quorum. Only the active controller returns them.
 	Changes   []*QuorumChange   `protobuf:"bytes,14,rep,name=changes,proto3" json:"changes,omitempty"`
 	Listeners []*ListenerStatus `protobuf:"bytes,26,rep,name=listeners,proto3" json:"listeners,omitempty"`
+	// Number of registered brokers. Only a controller returns it, and not before it has replayed its log.
+	RegisteredBrokers *int32 `protobuf:"varint,40,opt,name=registered_brokers,json=registeredBrokers,proto3,oneof" json:"registered_brokers,omitempty"`
+	// Index of the last entry in a controller's Raft log, committed or not.
+	LastLogIndex uint64 `protobuf:"varint,41,opt,name=last_log_index,json=lastLogIndex,proto3" json:"last_log_index,omitempty"`
+	// Problems of a controller's own files that still exist, each with the next step.
+	StorageProblems []string `protobuf:"bytes,42,rep,name=storage_problems,json=storageProblems,proto3" json:"storage_problems,omitempty"`
+	// Damage in a controller's own files that it has repaired since its start, newest last.
+	StorageRepairs []string `protobuf:"bytes,43,rep,name=storage_repairs,json=storageRepairs,proto3" json:"storage_repairs,omitempty"`
 	// On a broker: the reasons why its coordinators of groups and transactions refuse requests.
 	CoordinatorProblems []*CoordinatorProblem `protobuf:"bytes,80,rep,name=coordinator_problems,json=coordinatorProblems,proto3" json:"coordinator_problems,omitempty"`
 	unknownFields       protoimpl.UnknownFields
@@ -3200,6 +3209,34 @@ func (x *NodeStatusResponse) GetChanges() []*QuorumChange {
 func (x *NodeStatusResponse) GetListeners() []*ListenerStatus {
 	if x != nil {
 		return x.Listeners
+	}
+	return nil
+}
+
+func (x *NodeStatusResponse) GetRegisteredBrokers() int32 {
+	if x != nil && x.RegisteredBrokers != nil {
+		return *x.RegisteredBrokers
+	}
+	return 0
+}
+
+func (x *NodeStatusResponse) GetLastLogIndex() uint64 {
+	if x != nil {
+		return x.LastLogIndex
+	}
+	return 0
+}
+
+func (x *NodeStatusResponse) GetStorageProblems() []string {
+	if x != nil {
+		return x.StorageProblems
+	}
+	return nil
+}
+
+func (x *NodeStatusResponse) GetStorageRepairs() []string {
+	if x != nil {
+		return x.StorageRepairs
 	}
 	return nil
 }
@@ -4191,7 +4228,7 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"_at_offset\"'\n" +
 	"\x11DumpImageResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"\x13\n" +
-	"\x11NodeStatusRequest\"\x91\b\n" +
+	"\x11NodeStatusRequest\"\xd6\t\n" +
 	"\x12NodeStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -4215,9 +4252,14 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"\x0fdisk_size_bytes\x18\x18 \x01(\x03R\rdiskSizeBytes\x12&\n" +
 	"\x0fdisk_free_bytes\x18\x19 \x01(\x03R\rdiskFreeBytes\x12=\n" +
 	"\achanges\x18\x0e \x03(\v2#.quorate.controller.v1.QuorumChangeR\achanges\x12C\n" +
-	"\tlisteners\x18\x1a \x03(\v2%.quorate.controller.v1.ListenerStatusR\tlisteners\x12\\\n" +
+	"\tlisteners\x18\x1a \x03(\v2%.quorate.controller.v1.ListenerStatusR\tlisteners\x122\n" +
+	"\x12registered_brokers\x18( \x01(\x05H\x01R\x11registeredBrokers\x88\x01\x01\x12$\n" +
+	"\x0elast_log_index\x18) \x01(\x04R\flastLogIndex\x12)\n" +
+	"\x10storage_problems\x18* \x03(\tR\x0fstorageProblems\x12'\n" +
+	"\x0fstorage_repairs\x18+ \x03(\tR\x0estorageRepairs\x12\\\n" +
 	"\x14coordinator_problems\x18P \x03(\v2).quorate.controller.v1.CoordinatorProblemR\x13coordinatorProblemsB\x14\n" +
-	"\x12_active_controller\"`\n" +
+	"\x12_active_controllerB\x15\n" +
+	"\x13_registered_brokers\"`\n" +
 	"\x12CoordinatorProblem\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +

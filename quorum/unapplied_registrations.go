@@ -13,7 +13,6 @@ import (
 	"github.com/quorate/quorate/fsm/record"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	"github.com/quorate/quorate/quorum/eventloop"
-	"github.com/quorate/quorate/quorum/membership"
 	"github.com/quorate/quorate/quorum/raftnode"
 )
 
@@ -22,6 +21,8 @@ const (
 	// which it uses these answers again.
 	membersAskedMax = time.Second
 	membersKept     = time.Second
+	// registrationProbeMax limits the two connections with which checkRegistration checks a member.
+	registrationProbeMax = registrationWait - time.Second
 )
 
 // logTail is information from the log entries that were not applied when the node started. They are applied only when
@@ -153,7 +154,7 @@ func (n *Node) checkRegistration(ctx context.Context, r *controllerpb.RegisterCo
 	case member.ID == n.raft.ID() && incarnation == n.cfg.IncarnationID:
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, membership.ProbeMax)
+	ctx, cancel := context.WithTimeout(ctx, registrationProbeMax)
 	defer cancel()
 	err = n.raft.ProbeIncarnation(ctx, member, raftnode.Incarnation(incarnation))
 	var refused *raftnode.HandshakeRefusedError

@@ -42,6 +42,7 @@ const (
 	// StreamsMax limits the concurrent calls of one connection.
 	StreamsMax = 1024
 
+	// connectTimeout is the short limit of a connection attempt (see [env.Redialer]), and of the server's first frame.
 	connectTimeout = time.Second
 	// redialWaitMin and redialWaitMax limit the pause after a failed connection attempt. The longest pause is short, so that a
 	// node that has returned is found soon. ClientConn.ResetConnectBackoff must not be used for this: it can end the process,
@@ -53,15 +54,21 @@ const (
 // DialOptions returns the options of every outgoing gRPC connection of a node or a command. For TLS, pass the result of
 // [certs.Store.Network].
 func DialOptions(network env.Network) []grpc.DialOption {
+	var redialer env.Redialer
 	return []grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // the network does the handshake
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-			return network.Dial(ctx, address)
+			begun := time.Now()
+			conn, err := redialer.Dial(ctx, address, connectTimeout, func(ctx context.Context) (net.Conn, error) { return network.Dial(ctx, address) })
+			if err != nil {
+				return nil, err
+			}
+			return &greetedConn{conn, time.AfterFunc(max(connectTimeout, time.Since(begun)), func() { conn.Close() })}, nil
 		}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: KeepaliveTime, Timeout: KeepaliveTimeout}),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: redialWaitMin, Multiplier: 1.6, Jitter: 0.2, MaxDelay: redialWaitMax},
-			MinConnectTimeout: connectTimeout,
+			MinConnectTimeout: 2 * env.DialMax, // the dialer has its own limits
 		}),
 		grpc.WithDefaultCallOptions(
 			grpc.MaxCallRecvMsgSize(AnswerBytesMax), grpc.MaxCallSendMsgSize(RequestBytesMax)),
@@ -69,6 +76,21 @@ func DialOptions(network env.Network) []grpc.DialOption {
 		grpc.WithDisableServiceConfig(),
 		grpc.WithNoProxy(),
 	}
+}
+
+// greetedConn is closed if the server sends nothing in time. Calls to a stopped process then fail, and do not wait.
+type greetedConn struct {
+	net.Conn
+	silence *time.Timer
+}
+
+func (c *greetedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if c.silence != nil { // one goroutine reads at a time
+		c.silence.Stop()
+		c.silence = nil
+	}
+	return n, err
 }
 
 // IsRefused reports whether a host refuses connections to a GRPC listener, because no process listens at the address. It

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
@@ -53,10 +54,10 @@ func (a Answer) addresses() []string {
 }
 
 // Statuses requests the status of every known controller. If a response contains the address of another controller,
-// Statuses also requests the status of that controller. It returns when all have answered, or after [ProbeTimeout]. The
-// result is ordered like [Client.Known].
+// Statuses also requests the status of that controller. It returns when all have answered, or after [ProbeTimeout], which
+// does not include the first lookup of a host name. The result is ordered like [Client.Known].
 func (c *Client) Statuses(ctx context.Context) []Answer {
-	s := c.sweep(ctx, func(*sweep) bool { return false }, ProbeTimeout)
+	s := c.sweep(ctx, func(*sweep) bool { return false }, env.LookupMax)
 	order := c.Known()
 	slices.SortStableFunc(s.answers, func(a, b Answer) int {
 		return slices.Index(order, a.Address) - slices.Index(order, b.Address)
@@ -142,8 +143,8 @@ func (s *sweep) why() string {
 //   - After a majority has answered, the duration in the parameter grace has passed.
 //   - [ProbeTimeout] has passed.
 func (c *Client) sweep(ctx context.Context, enough func(*sweep) bool, grace time.Duration) *sweep {
-	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
-	s := &sweep{}
+	ctx, cancel := context.WithCancel(ctx)
+	s, deadline := &sweep{}, time.Now().Add(ProbeTimeout)
 	results := make(chan Answer)
 	pending := 0
 	ask := func(addresses []string) {
@@ -151,7 +152,7 @@ func (c *Client) sweep(ctx context.Context, enough func(*sweep) bool, grace time
 			if len(s.asked) < controllersMax && !slices.Contains(s.asked, a) {
 				s.asked = append(s.asked, a)
 				pending++
-				go func() { results <- c.ask(ctx, a) }()
+				go func(deadline time.Time) { results <- c.askUntil(ctx, a, deadline) }(deadline)
 			}
 		}
 	}
@@ -170,6 +171,9 @@ func (c *Client) sweep(ctx context.Context, enough func(*sweep) bool, grace time
 			s.answers = append(s.answers, a)
 			if a.Err == nil {
 				s.answered++
+				if now := time.Now(); now.After(deadline) { // after a slow lookup
+					deadline = now.Add(ProbeTimeout)
+				}
 				ask(c.learnFrom(a))
 				s.dropDisplaced()
 			}
@@ -205,6 +209,19 @@ func (c *Client) learnFrom(a Answer) []string {
 	defer c.mu.Unlock()
 	c.learn(addresses...)
 	return addresses
+}
+
+// askUntil is like ask with a deadline. If the lookup of the host name has used up the time, it asks again.
+func (c *Client) askUntil(ctx context.Context, address string, deadline time.Time) Answer {
+	for begun := time.Now(); ; begun = time.Now() {
+		limited, cancel := context.WithDeadline(ctx, deadline)
+		a := c.ask(limited, address)
+		cancel()
+		if a.Err == nil || time.Now().Before(deadline) || !env.AwaitLookup(ctx, address, begun) {
+			return a
+		}
+		deadline = time.Now().Add(ProbeTimeout)
+	}
 }
 
 // ask sends a NodeStatus request to one controller.

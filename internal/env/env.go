@@ -74,7 +74,7 @@ func (n osNetwork) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if n.local != "" {
 		d.LocalAddr = &net.TCPAddr{IP: net.ParseIP(n.local)}
 	}
-	return d.DialContext(ctx, "tcp", address)
+	return hostNames.dial(ctx, &d, address)
 }
 
 // Sleep waits for the duration d. It returns false if ctx ends first.

@@ -32,16 +32,16 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 			return nil, errNotOpenYet
 		}
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, timeout)
-	defer cancel()
-	conn, said, err := l.connect(ctx, to, speakRaft)
+	conn, err := l.redialer.Dial(l.ctx, to.hostPort, timeout, func(ctx context.Context) (net.Conn, error) {
+		conn, said, err := l.connect(ctx, to, speakRaft)
+		if err == nil && said.verdict != accepted {
+			conn.Close()
+			err = l.refused(said, to)
+			l.checkVerdict(said, to.id)
+		}
+		return conn, err
+	})
 	if err != nil {
-		return nil, err
-	}
-	if said.verdict != accepted {
-		conn.Close()
-		err := l.refused(said, to)
-		l.checkVerdict(said, to.id)
 		return nil, err
 	}
 	tracked := &trackedConn{Conn: conn}
@@ -65,7 +65,7 @@ func (l *streamLayer) connect(ctx context.Context, to peerAddress, what purpose)
 	stop := context.AfterFunc(ctx, func() { dialed.Close() })
 	said, err = l.greetServer(dialed, to, what)
 	if !stop() && ctx.Err() != nil {
-		err = ctx.Err() // the connection was closed because the context ended, so return the context's error
+		err = context.Cause(ctx) // the connection was closed because the context ended, so return the context's error
 	}
 	if err != nil {
 		dialed.Close()

@@ -44,6 +44,7 @@ type streamLayer struct {
 	refusals  *loglimit.Logger
 	metrics   *Metrics
 
+	redialer env.Redialer
 	listener net.Listener
 	ready    chan net.Conn
 	closed   chan struct{}

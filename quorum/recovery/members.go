@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/quorum/raftnode"
 )
 
@@ -50,8 +51,6 @@ func surveyMembers(ctx context.Context, o Options, c raftnode.Configuration, sou
 			out = append(out, Member{Server: s})
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
 	prober := raftnode.Prober{Env: o.Env, TLS: o.TLS, ClusterID: o.ClusterID, From: o.Self.ID, Lineage: raftnode.NoLineage}
 	var asked sync.WaitGroup
 	for i := range out {
@@ -64,7 +63,7 @@ func surveyMembers(ctx context.Context, o Options, c raftnode.Configuration, sou
 			continue
 		}
 		asked.Go(func() {
-			said, err := prober.Probe(ctx, m.Server)
+			said, err := probe(ctx, prober, m.Server)
 			if err == nil && !said.Is(m.ID) {
 				err = fmt.Errorf("%s listens there", said.Listener)
 			}
@@ -80,6 +79,19 @@ func surveyMembers(ctx context.Context, o Options, c raftnode.Configuration, sou
 	}
 	asked.Wait()
 	return out
+}
+
+// probe asks one member. A slow lookup of its name must not make a running member look lost.
+func probe(ctx context.Context, prober raftnode.Prober, member raftnode.Server) (raftnode.Probed, error) {
+	for {
+		begun := time.Now()
+		limited, cancel := context.WithTimeout(ctx, probeTimeout)
+		said, err := prober.Probe(limited, member)
+		cancel()
+		if err == nil || !env.AwaitLookup(ctx, member.Address, begun) {
+			return said, err
+		}
+	}
 }
 
 // RefusedError is the reason why a recovery is refused.

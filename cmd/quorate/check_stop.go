@@ -22,7 +22,7 @@ func (a *app) checkStopCommand() *cobra.Command {
 			"Exit code 0: yes. 1: no; the output lists the partitions that would have no leader or too few in-sync replicas, or whose\n" +
 			"last good copy may be on the node, or the number of controllers that would remain. 3: unknown.\n" +
 			"The check of a broker uses the metadata of the active controller. The check of a controller counts the voters that\n" +
-			"answer. A node with both roles must pass both checks.",
+			"answer and have caught up. A node with both roles must pass both checks.",
 		Example: "  quorate check stop 2 && kill 4711\n  quorate check stop 1001 --margin 1",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -45,10 +45,12 @@ func (a *app) checkStopCommand() *cobra.Command {
 type stopResult struct {
 	id     int32
 	answer *controllerpb.CheckStopResponse
-	// voter is set if the node is a voter of the quorum. In this case, left is the number of other voters that answer,
+	// voter is set if the node is a voter of the quorum. In this case, left is the number of other voters that have caught up,
 	// and needs is the number of voters that must remain after the stop.
 	voter       bool
 	left, needs int
+	// behind contains the other voters that answer, but have not caught up.
+	behind []int32
 	// voteless is set if the node is a controller without a vote, because it is still joining or was removed.
 	voteless bool
 }
@@ -72,7 +74,8 @@ func (a *app) checkStop(ctx context.Context, r *readFlags, id, margin int32) err
 		f := explain(err)
 		return unavailable(controllerpb.ErrorCode_ERROR_CODE_NOT_CONTROLLER, "cannot check whether node %d can be stopped: %s", id, f.message)
 	}
-	v.countVoters(c.Statuses(ctx), margin)
+	answers, committed := caughtUpStatuses(ctx, c, id)
+	v.countVoters(answers, committed, margin)
 	if !v.voter && !v.voteless && !v.answer.GetRegistered() {
 		f := refused(controllerpb.ErrorCode_ERROR_CODE_BROKER_ID_NOT_REGISTERED,
 			"cannot check whether node %d can be stopped: it is neither a registered broker nor a controller of this quorum; quorate broker list and quorate quorum status show all nodes", id)
@@ -87,8 +90,9 @@ func (a *app) checkStop(ctx context.Context, r *readFlags, id, margin int32) err
 }
 
 // countVoters sets the fields voter, left, needs and voteless from the status responses of the controllers. margin is
-// the value of --margin: the number of voters that must remain in addition to a majority.
-func (v *stopResult) countVoters(answers []client.Answer, margin int32) {
+// the value of --margin: the number of voters that must remain in addition to a majority. A voter counts only if it has
+// applied the Raft index committed.
+func (v *stopResult) countVoters(answers []client.Answer, committed int64, margin int32) {
 	view, ok := inspect.NewQuorum(answers)
 	if !ok {
 		return
@@ -106,8 +110,10 @@ func (v *stopResult) countVoters(answers []client.Answer, margin int32) {
 		switch {
 		case n.ID == v.id:
 			v.voter = true
-		case n.State == "leader" || n.State == "follower":
+		case (n.State == "leader" || n.State == "follower") && n.Index >= committed:
 			v.left++
+		case n.State == "follower":
+			v.behind = append(v.behind, n.ID)
 		}
 	}
 	v.needs = voters/2 + 1 + int(margin)
@@ -140,6 +146,9 @@ func (a *app) printStopResult(v *stopResult) {
 	switch {
 	case v.voter:
 		a.printf("  controllers that would answer: %d, needed: %d", v.left, v.needs)
+		for _, id := range v.behind {
+			a.printf("  controller %d answers, but has not caught up", id)
+		}
 	case v.voteless:
 		a.printf("  it is a controller without a vote")
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/quorate/quorate/internal/client/clienttest"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
@@ -25,6 +27,13 @@ func TestCheckStop(t *testing.T) {
 		}
 	})
 	w.golden(t, "check_stop.txt", func(t *testing.T, what string) {
+		if what == "caught up" {
+			status, _ := w.standby.NodeStatus(t.Context(), nil)
+			status = proto.CloneOf(status)
+			status.AppliedIndex = 31
+			w.standby.Set(status)
+			return
+		}
 		if what == "removed" {
 			w.standby.Set(&controllerpb.NodeStatusResponse{NodeId: 1002, DirectoryId: id16(2), State: "removed"})
 			w.active.Set(&controllerpb.NodeStatusResponse{

@@ -70,6 +70,14 @@ type Config struct {
 	// SessionTimeout is the time without a heartbeat after which a broker is fenced. It must be larger than
 	// HeartbeatInterval. Default 9 s.
 	SessionTimeout time.Duration
+	// StoreTimeout is the time after which a read or write of Raft's files that has not returned ends the process. The
+	// active controller steps down much earlier. Default 1 min.
+	StoreTimeout time.Duration
+	// ScrubInterval is the time between two checks of the snapshots, the Raft log and the history on the disk. With a
+	// negative value they are checked only after a read has found damage. Default 24 h. ScrubBytesPerSecond limits the
+	// reads of a check. A negative value means no limit. Default 32 MiB.
+	ScrubInterval       time.Duration
+	ScrubBytesPerSecond int64
 	// SnapshotEntries and SnapshotBytes determine when the next snapshot is taken: after this number of log entries, or
 	// after this number of bytes of log entries if that comes first. Defaults 8192 and 20 MiB.
 	SnapshotEntries uint64
@@ -127,6 +135,9 @@ func (c *Config) Validate() error {
 	setDefault(&c.ElectionTimeout, 300*time.Millisecond)
 	setDefault(&c.HeartbeatInterval, 2*time.Second)
 	setDefault(&c.SessionTimeout, 9*time.Second)
+	setDefault(&c.StoreTimeout, time.Minute)
+	setDefault(&c.ScrubInterval, 24*time.Hour)
+	setDefault(&c.ScrubBytesPerSecond, 32<<20)
 	setDefault(&c.SnapshotEntries, 8192)
 	setDefault(&c.SnapshotBytes, 20<<20)
 	setDefault(&c.TrailingEntries, 20000)

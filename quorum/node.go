@@ -39,9 +39,15 @@ const (
 	snapshotIntervalMax = 15 * time.Second
 	// serverStopWait limits how long the node waits for running gRPC calls when it stops.
 	serverStopWait = time.Second
+	// stepDownMin is the shortest time for which the disk must not respond before the active controller steps down. A
+	// follower with such a disk does not answer in time either.
+	stepDownMin = raftnode.DefaultRPCTimeout
 	// newLogEntriesMax is the length of a log without metadata: the initial configuration, and the entry of an election.
 	newLogEntriesMax = 2
 )
+
+// stalledText describes a controller whose disk does not respond.
+const stalledText = "a read or write of the Raft log does not return: check whether the file system is frozen or the disk has failed"
 
 // Node is a controller. Create it with New. It works while Run runs.
 type Node struct {
@@ -70,6 +76,8 @@ type Node struct {
 	// tail and members contain information about other controllers that is not in this node's image.
 	tail    logTail
 	members memberList
+	// scrubbed contains the results of scrubFiles.
+	scrubbed scrubReport
 	// compared is closed when the node may serve requests, because it has searched for another quorum.
 	compared chan struct{}
 	// open reports whether Raft runs. Otherwise most methods of raft must not be called.
@@ -98,7 +106,8 @@ func New(cfg Config) (*Node, error) {
 		ID:            raftnode.ServerID{NodeID: int32(cfg.NodeID), DirectoryID: cfg.DirectoryID.String()},
 		Dir:           filepath.Join(cfg.DataDir, "raft"),
 		ListenAddress: cfg.RaftAddress, AdvertisedAddress: cfg.RaftAdvertised, TLS: cmp.Or(cfg.RaftTLS, cfg.TLS), Audit: cfg.Audit,
-		ElectionTimeout:  cfg.ElectionTimeout,
+		ElectionTimeout: cfg.ElectionTimeout,
+		StoreTimeout:    cfg.StoreTimeout, StepDownTimeout: min(cfg.StoreTimeout/2, max(stepDownMin, cfg.ElectionTimeout)),
 		SnapshotInterval: snapshotInterval(cfg.SnapshotEntries),
 		SnapshotEntries:  cfg.SnapshotEntries, SnapshotBytes: uint64(cfg.SnapshotBytes), TrailingEntries: cfg.TrailingEntries,
 		Fatal: cfg.Fatal, StoreFault: cfg.StoreFault, Removed: func(id raftnode.ServerID) bool { return membership.IsRemoved(n.fsm.Image(), id) },
@@ -178,6 +187,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	parts.Go(func() { n.watchOtherQuorums(running, isNew) })
 	parts.Go(func() { n.loop.Run(running) })
 	parts.Go(func() { n.raft.Run(running) })
+	parts.Go(func() { n.scrubFiles(running) })
 	parts.Go(func() { n.keepRegistered(running) })
 	parts.Go(func() { n.membership.Run(running) })
 	failed := make(chan error, 1)
@@ -274,7 +284,7 @@ func (n *Node) Register(r prometheus.Registerer) error {
 			return float64(read())
 		}
 	}
-	collectors := slices.Concat(n.connections.Collectors(), n.handshakes(), n.historyCollectors(), []prometheus.Collector{newStateCollector(n.fsm.Image), newLossCollector(n.fsm.Image)})
+	collectors := slices.Concat(n.connections.Collectors(), n.handshakes(), n.historyCollectors(), n.scrubCollectors(), []prometheus.Collector{newStateCollector(n.fsm.Image), newLossCollector(n.fsm.Image)})
 	for _, c := range collectors {
 		if err := r.Register(c); err != nil {
 			return err
@@ -332,6 +342,9 @@ func (n *Node) Notice() string { return n.fsm.Image().Lineage().Notice() }
 func (n *Node) Ready() (ok bool, reason string) {
 	if !n.open.Load() {
 		return false, "the node is starting or stopping"
+	}
+	if n.raft.Stalled() {
+		return false, stalledText
 	}
 	select {
 	case <-n.compared:

@@ -89,6 +89,9 @@ func (n *Node) Status() *controllerpb.NodeStatusResponse {
 	}
 	response.State = strings.ToLower(n.raft.State().String())
 	response.ActiveController = n.ActiveController()
+	if response.StorageProblems, response.StorageRepairs = n.damage(); n.raft.Stalled() {
+		response.StorageProblems = append(response.StorageProblems, stalledText)
+	}
 	response.LastLogIndex = n.raft.LastIndex()
 	if im.BrokerCount() > 0 || n.hasReplayed.Load() || n.loop.Active() != nil {
 		response.RegisteredBrokers = new(int32(im.BrokerCount()))

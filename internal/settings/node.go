@@ -191,6 +191,8 @@ var Node = inScope(File, []Setting{
 		Doc: "Size of the new entries in the metadata log after which a snapshot is taken."},
 	{Name: "metadata.log.trailing.entries", Type: Long, Unit: "entries", Min: 1, Max: 1 << 32, Default: "20000",
 		Doc: "Number of entries that stay in the metadata log after a snapshot, for controllers that are behind."},
+	{Name: "metadata.log.io.timeout.ms", Type: Int, Unit: "ms", Min: 1000, Max: 3600000, Default: "60000",
+		Doc: "Time after which a controller ends its process if a read or write of its Raft log has not returned. The active controller steps down after 2 seconds. Choose more than the longest freeze of the file system."},
 	{Name: "metadata.history.retention.ms", Synonyms: []string{"metadata.max.retention.ms"}, Type: Long, Unit: "ms", Default: "604800000",
 		Doc: "Age after which the history of metadata changes is removed."},
 	{Name: "metadata.history.retention.bytes", Synonyms: []string{"metadata.max.retention.bytes"},

@@ -184,7 +184,7 @@ func (r *reader) run(sp *span) error {
 		if err := r.ctx.Err(); err != nil {
 			return err
 		}
-		i, size, err := r.nextFrame(in)
+		i, size, err := readFrame(in)
 		if err != nil {
 			return err
 		}
@@ -206,8 +206,8 @@ func (r *reader) run(sp *span) error {
 	return nil
 }
 
-// nextFrame reads one frame and returns its size.
-func (r *reader) nextFrame(in *bufio.Reader) (i item, size int, err error) {
+// readFrame reads one frame and returns its size.
+func readFrame(in *bufio.Reader) (i item, size int, err error) {
 	head, err := in.Peek(frameHeadBytes)
 	if err != nil {
 		return item{}, 0, short(err)
@@ -241,10 +241,13 @@ func (s *store) rescan(name string, cause error) error {
 		return nil // retention has removed it
 	}
 	old := s.list[at]
+	if at == len(s.list)-1 {
+		defer s.rollAfterDamage(old)
+	}
 	path := filepath.Join(s.cfg.Dir, name)
-	found, err := scan(s.cfg.Env.FS, s.cfg.Dir, name)
+	found, err := scan(uncachedFS{s.cfg.Env.FS}, s.cfg.Dir, name)
 	switch {
-	case errors.Is(err, errDamaged), errors.Is(err, errTorn), errors.Is(err, fs.ErrNotExist):
+	case isUnusable(err):
 		s.metrics.Damaged.Add(1)
 		s.cfg.Logger.Error("history file cannot be used", "file", path, "error", err)
 		s.drop(at)
@@ -270,6 +273,18 @@ func (s *store) rescan(name string, cause error) error {
 	}
 	s.replace(next)
 	return nil
+}
+
+// rollAfterDamage starts a new segment if a rescan has changed old, the last one. Entries that are lost at its end then
+// become a gap, and the files that fill its gaps are not the last ones. The caller holds wmu.
+func (s *store) rollAfterDamage(old *segment) {
+	if s.last() == old {
+		return
+	}
+	h := header{before: old.after(), timeMs: s.cfg.Env.Now().UnixMilli()}
+	if err := s.roll(h); err != nil {
+		s.cfg.Logger.Warn("no new history file after the damaged one", "error", err)
+	}
 }
 
 // drop removes a segment from the list. The caller holds wmu.

@@ -25,7 +25,7 @@ func (s *store) retain(now time.Time) error {
 		if first.lastTimeMs() >= oldest && total <= s.cfg.RetentionBytes {
 			break
 		}
-		floor := first.after().Offset + 1
+		floor := max(s.floor, first.after().Offset+1)
 		if err := s.writeFloor(floor); err != nil {
 			return err
 		}

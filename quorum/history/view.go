@@ -1,6 +1,9 @@
 package history
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/quorate/quorate/fsm/image"
 )
 
@@ -36,6 +39,8 @@ func (s *store) view() view {
 			v.spans = append(v.spans, span{seg, r, reason})
 		}
 	}
+	// A file that fills a gap in the middle of a damaged segment follows that segment in the list.
+	slices.SortStableFunc(v.spans, func(a, b span) int { return cmp.Compare(a.run.before.Offset, b.run.before.Offset) })
 	return v
 }
 

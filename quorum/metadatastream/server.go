@@ -195,24 +195,23 @@ func (f *follower) sendEntries(entries []*fsm.Entry) error {
 }
 
 // sendOlder sends entries that are no longer in memory. It reads them from the Raft log. If the log does not contain
-// them any more, it sends a snapshot.
+// them any more, or they are damaged, it sends a snapshot.
 func (f *follower) sendOlder() error {
 	from := f.offset
 	walker, err := f.fsm.Walk(f.raft, f.offset)
 	for err == nil {
 		var e *fsm.Entry
 		if e, err = walker.Next(); err == nil {
-			err = f.sendEntry(e)
+			if err = f.sendEntry(e); err != nil && !errors.Is(err, errNotContinuous) {
+				return err
+			}
 		}
 	}
-	switch {
-	case errors.Is(err, io.EOF) && f.offset > from:
+	if errors.Is(err, io.EOF) && f.offset > from {
 		f.metrics.StreamsFromLog.Add(1)
 		return nil
-	case errors.Is(err, io.EOF), errors.Is(err, fsm.ErrCompacted), errors.Is(err, errNotContinuous):
-		return f.sendSnapshot()
 	}
-	return err
+	return f.sendSnapshot()
 }
 
 // errNotContinuous is returned if no entry in this controller's log starts directly after the broker's offset. For

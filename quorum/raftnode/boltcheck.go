@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"io"
 	"os"
 	"strings"
 
@@ -49,6 +50,11 @@ func checkBolt(files env.FS, path string) error {
 	}
 	defer file.Close()
 	c := &boltChecker{file: file, size: info.Size(), seen: make(map[uint64]bool)}
+	return c.check()
+}
+
+// check walks the file from its newest meta page.
+func (c *boltChecker) check() error {
 	root, err := c.meta()
 	if err == nil {
 		err = c.page(root, 0, nil, nil)
@@ -72,11 +78,16 @@ func unpanicked(open func() error) (err error) {
 }
 
 type boltChecker struct {
-	file     env.File
+	file     io.ReaderAt
 	size     int64
 	pageSize int64
 	pages    uint64 // the number of pages in the newest meta page
 	seen     map[uint64]bool
+	// visit is called with each key and value of logBucket from the key from on, unless it is nil. Pages with smaller
+	// keys are then not checked. inLog is set while the walk is in this bucket.
+	visit func(key, value []byte) error
+	from  []byte
+	inLog bool
 }
 
 // meta finds the newest valid meta page and returns the page of the root bucket. It fails if a newer meta page is
@@ -171,10 +182,16 @@ func (c *boltChecker) page(id uint64, depth int, min, max []byte) error {
 	keys[count] = max
 	for i := range count {
 		e := elements[i*boltElement:]
-		if flags == boltBranch {
+		switch {
+		case flags == boltBranch && c.inLog && keys[i+1] != nil && bytes.Compare(keys[i+1], c.from) <= 0:
+		case flags == boltBranch:
 			err = c.page(binary.LittleEndian.Uint64(e[8:]), depth+1, keys[i], keys[i+1])
-		} else if binary.LittleEndian.Uint32(e)&boltIsBucket != 0 {
+		case c.inLog:
+			err = c.entry(id, boltHead+i*boltElement, e)
+		case binary.LittleEndian.Uint32(e)&boltIsBucket != 0:
+			c.inLog = c.visit != nil && string(keys[i]) == logBucket
 			err = c.bucket(id, depth, boltHead+i*boltElement, e)
+			c.inLog = false
 		}
 		if err != nil {
 			return err
@@ -226,6 +243,23 @@ func (c *boltChecker) key(id uint64, flags uint16, at, size int64, e []byte) ([]
 	return c.read(id, at+pos, key)
 }
 
+// entry calls visit for e, an element of a leaf that is at a position in a page.
+func (c *boltChecker) entry(id uint64, at int64, e []byte) error {
+	if binary.LittleEndian.Uint32(e) != 0 {
+		return fmt.Errorf("an entry in page %d has flags", id)
+	}
+	pos, key, value := int64(binary.LittleEndian.Uint32(e[4:])), int64(binary.LittleEndian.Uint32(e[8:])), int64(binary.LittleEndian.Uint32(e[12:]))
+	k, err := c.read(id, at+pos, key)
+	if err != nil || bytes.Compare(k, c.from) < 0 {
+		return err
+	}
+	v, err := c.read(id, at+pos+key, value)
+	if err != nil {
+		return err
+	}
+	return c.visit(k, v)
+}
+
 // bucket checks the bucket that is stored in e, an element of a leaf page.
 func (c *boltChecker) bucket(id uint64, depth int, at int64, e []byte) error {
 	begin := at + int64(binary.LittleEndian.Uint32(e[4:])) + int64(binary.LittleEndian.Uint32(e[8:]))
@@ -261,6 +295,11 @@ func (c *boltChecker) inline(id uint64, at, size int64) error {
 		end := boltHead + i*boltElement + int64(binary.LittleEndian.Uint32(e[4:])) + int64(binary.LittleEndian.Uint32(e[8:])) + int64(binary.LittleEndian.Uint32(e[12:]))
 		if end > size {
 			return fmt.Errorf("an element of a small bucket in page %d extends beyond the bucket", id)
+		}
+		if c.inLog {
+			if err := c.entry(id, at+boltHead+i*boltElement, e); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

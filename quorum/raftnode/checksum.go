@@ -9,10 +9,14 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+	bbolterrors "go.etcd.io/bbolt/errors"
 )
 
 // errChecksum is wrapped by the errors for data whose checksum is wrong.
 var errChecksum = errors.New("the checksum does not match")
+
+// isDamaged reports whether a read has failed because of the content of the file.
+func isDamaged(err error) bool { return errors.Is(err, errChecksum) || errors.Is(err, errBoltDamaged) }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -26,9 +30,17 @@ type boltLog struct{ *raftboltdb.BoltStore }
 // GetLog implements raft.LogStore.
 func (l boltLog) GetLog(index uint64, log *raft.Log) error {
 	log.Extensions = nil
-	if err := l.BoltStore.GetLog(index, log); err != nil {
+	switch err := l.BoltStore.GetLog(index, log); {
+	case err == raft.ErrLogNotFound, errors.Is(err, bbolterrors.ErrDatabaseNotOpen):
 		return err
+	case err != nil:
+		return fmt.Errorf("raftnode: log entry %d is %w: %w", index, errBoltDamaged, err)
 	}
+	return checkEntry(index, log)
+}
+
+// checkEntry checks the index and the checksum of an entry from the disk, and removes the checksum.
+func checkEntry(index uint64, log *raft.Log) error {
 	sum := log.Extensions
 	log.Extensions = nil
 	if len(sum) == 0 && log.Index == index {
@@ -55,7 +67,7 @@ func (l coveredLog) IsMonotonic() bool { return isMonotonic(l.LogStore) }
 // GetLog implements raft.LogStore.
 func (l coveredLog) GetLog(index uint64, log *raft.Log) error {
 	err := l.LogStore.GetLog(index, log)
-	if err != nil && errors.Is(err, errChecksum) && index <= l.covered() {
+	if isDamaged(err) && index <= l.covered() {
 		return raft.ErrLogNotFound // exactly this value, because the library compares it
 	}
 	return err

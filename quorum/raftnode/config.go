@@ -88,6 +88,9 @@ type Config struct {
 	// StoreTimeout limits each read and write of the log, the term and the vote. If a call takes longer, the node calls
 	// Fatal. The time is counted in steps of 100 ms. Default 5 s.
 	StoreTimeout time.Duration
+	// StepDownTimeout is the time after which a leader lets another voter lead while such a call has not returned. It
+	// should be shorter than StoreTimeout. 0 means never.
+	StepDownTimeout time.Duration
 	// ShutdownTimeout limits how long Close waits for the raft library to stop. Default 10 s.
 	ShutdownTimeout time.Duration
 

@@ -2,6 +2,8 @@ package raftnode
 
 import (
 	"fmt"
+	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +28,7 @@ const (
 	CallSnapshotWrite  StoreCall = "snapshot.Write"
 	CallSnapshotClose  StoreCall = "snapshot.Close"
 	CallSnapshotOpen   StoreCall = "snapshot.Open"
+	callSyncDir        StoreCall = "dir.Sync"
 )
 
 // The names of the points at which the node calls Env.At, before and after writes. Tests simulate a crash there.
@@ -39,6 +42,7 @@ const (
 	PointSnapshotBegin = "raftnode/snapshot begins"
 	PointSnapshotClose = "raftnode/snapshot close begins"
 	PointSnapshotDone  = "raftnode/snapshot close ended"
+	pointReplace       = "raftnode/replacement of a file begins"
 )
 
 // guard executes the operations on the stores. It limits their time with the watchdog, measures their duration, and
@@ -54,6 +58,16 @@ type guard struct {
 	begin func() error
 	// logged is the number of bytes written to the log since the start.
 	logged atomic.Uint64
+	// suspected has an element if a read has found damage.
+	suspected chan struct{}
+}
+
+// suspect requests a scrub. It does not block.
+func (g *guard) suspect() {
+	select {
+	case g.suspected <- struct{}{}:
+	default:
+	}
 }
 
 // read executes an operation with a time limit. It returns the operation's error to the caller.
@@ -91,26 +105,52 @@ func (g *guard) write(call StoreCall, f func() error) error {
 // guardedLog is a raft.LogStore whose operations are executed by a guard. It does not wrap the errors of reads, because
 // the raft library compares them with ==.
 type guardedLog struct {
-	inner   raft.LogStore
 	guard   *guard
 	metrics *Metrics
+
+	// writing is held during each write. It is locked before replacing, which readers hold to use inner.
+	writing   sync.Mutex
+	replacing sync.RWMutex
+	inner     raft.LogStore // a LogFile, except in tests
+	// last is the index of the last stored entry. Unlike the file, it is reliable after damage.
+	last atomic.Uint64
+	// damaged is set while the file is known to be damaged.
+	damaged atomic.Bool
 }
 
 // IsMonotonic implements raft.MonotonicLogStore with the value of the inner store.
-func (l *guardedLog) IsMonotonic() bool { return isMonotonic(l.inner) }
+func (l *guardedLog) IsMonotonic() bool {
+	l.replacing.RLock()
+	defer l.replacing.RUnlock()
+	return isMonotonic(l.inner)
+}
+
+// read executes a read of the file. Damaged pages make the bolt library panic, and read returns that as an error.
+func (l *guardedLog) read(call StoreCall, f func() error) error {
+	err := l.guard.read(call, func() error {
+		l.replacing.RLock()
+		defer l.replacing.RUnlock()
+		defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+		return unpanicked(f)
+	})
+	if isDamaged(err) {
+		l.guard.suspect()
+	}
+	return err
+}
 
 func (l *guardedLog) FirstIndex() (index uint64, err error) {
-	err = l.guard.read(CallLogIndexes, func() error { index, err = l.inner.FirstIndex(); return err })
+	err = l.read(CallLogIndexes, func() error { index, err = l.inner.FirstIndex(); return err })
 	return index, err
 }
 
 func (l *guardedLog) LastIndex() (index uint64, err error) {
-	err = l.guard.read(CallLogIndexes, func() error { index, err = l.inner.LastIndex(); return err })
+	err = l.read(CallLogIndexes, func() error { index, err = l.inner.LastIndex(); return err })
 	return index, err
 }
 
 func (l *guardedLog) GetLog(index uint64, log *raft.Log) error {
-	return l.guard.read(CallGetLog, func() error { return l.inner.GetLog(index, log) })
+	return l.read(CallGetLog, func() error { return l.inner.GetLog(index, log) })
 }
 
 func (l *guardedLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log}) }
@@ -118,8 +158,14 @@ func (l *guardedLog) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.
 func (l *guardedLog) StoreLogs(logs []*raft.Log) error {
 	l.guard.env.At(PointLogWrite)
 	err := l.guard.write(CallStoreLogs, func() error {
-		if err := l.inner.StoreLogs(logs); err != nil || l.guard.begin == nil {
+		l.writing.Lock()
+		defer l.writing.Unlock()
+		if err := l.inner.StoreLogs(logs); err != nil || len(logs) == 0 {
 			return err
+		}
+		l.last.Store(max(l.last.Load(), logs[len(logs)-1].Index))
+		if l.guard.begin == nil {
+			return nil
 		}
 		return l.guard.begin()
 	})
@@ -137,9 +183,21 @@ func (l *guardedLog) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-func (l *guardedLog) DeleteRange(min, max uint64) error {
+// DeleteRange implements raft.LogStore. It does not compact a damaged file, which is about to be replaced.
+func (l *guardedLog) DeleteRange(from, to uint64) error {
 	l.guard.env.At(PointLogDelete)
-	return l.guard.write(CallDeleteRange, func() error { return l.inner.DeleteRange(min, max) })
+	return l.guard.write(CallDeleteRange, func() error {
+		l.writing.Lock()
+		defer l.writing.Unlock()
+		last := l.last.Load()
+		if to < last && l.damaged.Load() {
+			return nil
+		}
+		if to >= last {
+			l.last.Store(min(last, max(from, 1)-1))
+		}
+		return l.inner.DeleteRange(from, to)
+	})
 }
 
 func isMonotonic(store raft.LogStore) bool {

@@ -31,6 +31,8 @@ type leadership struct {
 
 	mu  sync.Mutex
 	now Leadership
+	// suspended is set while the node must not act as leader, whatever the library has reported.
+	suspended bool
 }
 
 func newLeadership() *leadership {
@@ -65,6 +67,17 @@ func (l *leadership) take(leader bool) {
 		l.now.Takeover++
 	}
 	l.mu.Unlock()
+	l.notify()
+}
+
+func (l *leadership) suspend(suspended bool) {
+	l.mu.Lock()
+	l.suspended = suspended
+	l.mu.Unlock()
+	l.notify()
+}
+
+func (l *leadership) notify() {
 	select {
 	case l.changed <- struct{}{}:
 	default:
@@ -74,7 +87,7 @@ func (l *leadership) take(leader bool) {
 func (l *leadership) current() Leadership {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.now
+	return Leadership{Leader: l.now.Leader && !l.suspended, Takeover: l.now.Takeover}
 }
 
 func (l *leadership) close() {

@@ -36,6 +36,7 @@ type Node struct {
 	raft       atomic.Pointer[raft.Raft]
 
 	parts parts
+	stall stall
 
 	layer     *streamLayer
 	transport *transport
@@ -134,6 +135,7 @@ func (n *Node) Open(ctx context.Context) (err error) {
 	if err := n.storeIncarnation(); err != nil {
 		return errors.Join(err, n.stopRaft().Error())
 	}
+	n.stores.guard.dog.reportStalls(n.cfg.StepDownTimeout, n.onStall)
 	close(n.layer.loaded)
 	accepting := n.askVoters(ctx, startAskMax, func(Server) bool { return true })
 	close(n.layer.mayJoin)
@@ -195,6 +197,7 @@ func (n *Node) openTransport(ctx context.Context) error {
 	})
 	n.transport = newTransport(n.layer, provider, n.cfg.Env.Clock, n.cfg.RPCTimeout, n.cfg.ElectionTimeout, n.goWaiter, newHCLog(n.cfg.Logger, n.cfg.Env.Clock))
 	n.transport.acknowledged = n.announceCommit
+	n.transport.replicatesTo, n.transport.closing, n.transport.silent = n.replicatesTo, n.layer.ctx.Done(), &n.stall.silent
 	return nil
 }
 
@@ -276,6 +279,7 @@ func (n *Node) close() error {
 	}
 	done := make(chan error, 1)
 	future := n.stopRaft()
+	n.layer.stop()  // ends connection attempts, and waits for silent followers
 	n.layer.sever() // otherwise raft waits up to RPCTimeout for each call in flight
 	go func() { done <- future.Error() }()
 	timer := time.NewTimer(n.cfg.ShutdownTimeout)

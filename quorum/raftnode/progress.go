@@ -101,7 +101,15 @@ func (f *followers) read(id raft.ServerID, term uint64) (Progress, bool) {
 // the field t.acknowledged. If these entries are already committed, the follower receives the commit index at once.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	args.Entries = args.Entries[:fitting(args.Entries)]
-	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
+	err := errStalled
+	if t.silent == nil || !t.silent.Load() {
+		err = t.NetworkTransport.AppendEntries(id, target, args, resp)
+	}
+	if heartbeat := isHeartbeat(args); heartbeat && err == nil {
+		t.heartbeats.notify(id)
+	} else if !heartbeat && err != nil {
+		t.awaitFollower(id, args.Term)
+	}
 	if err == nil && resp.Term <= args.Term {
 		t.followers.note(id, target, args, resp.Success)
 		if len(args.Entries) > 0 && t.acknowledged != nil {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -50,6 +51,8 @@ type snapshotStore struct {
 	// covered is the last index of the newest snapshot that is known to be readable: it was completed or read since the
 	// start. It is 0 if there is none.
 	covered atomic.Uint64
+	// closing is held while a snapshot is completed, which removes the oldest one.
+	closing sync.Mutex
 }
 
 func openSnapshots(cfg Config, g *guard, metrics *Metrics) (*snapshotStore, error) {
@@ -149,12 +152,22 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) { return s.inner.Li
 // Open implements raft.SnapshotStore. The raft library checks the checksum of the whole file first, so the FSM never
 // receives a part of a damaged snapshot.
 func (s *snapshotStore) Open(id string) (meta *raft.SnapshotMeta, r io.ReadCloser, err error) {
-	err = s.guard.untimed(CallSnapshotOpen, func() error { meta, r, err = s.inner.Open(id); return err })
+	err = s.guard.untimed(CallSnapshotOpen, func() error {
+		if meta, r, err = s.inner.Open(id); err != nil {
+			return err
+		}
+		// The checksum does not include the index and the members, which a follower would receive too.
+		if err := checkFacts(s.guard.env.FS, filepath.Join(s.dir, id), meta); err != nil {
+			return errors.Join(err, r.Close())
+		}
+		return nil
+	})
 	if err != nil {
 		s.metrics.SnapshotsDamaged.Add(1)
 		named := fmt.Errorf("%s: %w", filepath.Join(s.dir, id), err)
 		if s.running.Load() {
 			s.reportRefusal(named)
+			s.guard.suspect()
 		} else {
 			s.refused = append(s.refused, named)
 		}
@@ -192,6 +205,8 @@ func (s *snapshotSink) Close() error {
 	s.ended = true
 	s.store.guard.env.At(PointSnapshotClose)
 	err := s.store.guard.untimed(CallSnapshotClose, func() error {
+		s.store.closing.Lock()
+		defer s.store.closing.Unlock()
 		if err := s.SnapshotSink.Close(); err != nil || s.store.guard.begin == nil {
 			return err
 		}

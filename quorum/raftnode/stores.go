@@ -35,7 +35,10 @@ type stores struct {
 	log    raft.LogStore
 	stable *voteStore
 	guard  *guard
-	close  func() error
+	// file and votes are the innermost layers of log and stable. A scrub can replace their files.
+	file  *guardedLog
+	votes *mirroredTable
+	close func() error
 }
 
 func openStores(cfg Config, metrics *Metrics) (*stores, error) {
@@ -47,20 +50,29 @@ func openStores(cfg Config, metrics *Metrics) (*stores, error) {
 	if err != nil {
 		return nil, openError(cfg.Dir, logFile, err)
 	}
-	stable, err := storage.OpenTable(cfg.Env.FS, filepath.Join(cfg.Dir, stableName), false)
+	var last uint64
+	if err := unpanicked(func() error { last, err = log.LastIndex(); return err }); err != nil {
+		return nil, errors.Join(openError(cfg.Dir, logFile, err), log.Close())
+	}
+	var stable *mirroredTable
+	table, err := storage.OpenTable(cfg.Env.FS, filepath.Join(cfg.Dir, stableName), false)
+	if err == nil {
+		stable, err = mirror(table)
+	}
 	if err != nil {
 		return nil, errors.Join(openError(cfg.Dir, stableName, err), log.Close())
 	}
 	dog := newWatchdog(cfg.StoreTimeout, cfg.Fatal)
-	g := &guard{env: cfg.Env, dog: dog, fault: cfg.StoreFault, observe: cfg.ObserveStore}
+	g := &guard{env: cfg.Env, dog: dog, fault: cfg.StoreFault, observe: cfg.ObserveStore, suspected: make(chan struct{}, 1)}
 	guarded := &guardedLog{inner: log, guard: g, metrics: metrics}
+	guarded.last.Store(last)
 	dog.start()
 	return &stores{
 		log:    newLogCache(chunkedDelete{guarded}, cfg.CacheEntries, cfg.CacheBytes, metrics),
 		stable: &voteStore{file: stable, guard: g},
-		guard:  g,
+		guard:  g, file: guarded, votes: stable,
 		close: func() error {
-			err := errors.Join(log.Close(), stable.Close())
+			err := errors.Join(guarded.inner.(LogFile).Close(), stable.Close())
 			dog.close()
 			return err
 		},

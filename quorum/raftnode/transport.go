@@ -2,6 +2,8 @@ package raftnode
 
 import (
 	"errors"
+	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -43,10 +45,25 @@ type transport struct {
 	own func(func()) bool
 	// acknowledged is called after a follower has responded to entries. It may be nil.
 	acknowledged func()
+	// heartbeats, replicatesTo and closing end the wait for a follower (outage.go). Without replicatesTo there is no wait.
+	heartbeats   heartbeatAnswers
+	replicatesTo func(id raft.ServerID, term uint64) bool
+	closing      <-chan struct{}
+	// silent is set while the leader must not send entries or heartbeats. It may be nil.
+	silent *atomic.Bool
 }
 
 // SetHeartbeatHandler does nothing, so that the main loop handles heartbeats like all other messages.
 func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// InstallSnapshot implements raft.Transport. See outage.go.
+func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+	if err != nil {
+		t.awaitFollower(id, args.Term)
+	}
+	return err
+}
 
 // errTimeoutNowLate is returned if the target of a leadership transfer did not answer in time. The target may still
 // start an election.

@@ -30,6 +30,10 @@ type watchdog struct {
 
 	mu     sync.Mutex
 	active map[*watched]struct{}
+	// onStall is called with true when a call takes more than stallTicks, and with false when no call does any more.
+	onStall    func(bool)
+	stallTicks int
+	stalled    bool
 
 	stop chan struct{}
 	done chan struct{}
@@ -80,16 +84,30 @@ func (w *watchdog) close() {
 func (w *watchdog) tick() {
 	w.mu.Lock()
 	var hung *watched
+	stalled := false
 	for op := range w.active {
 		op.ticks++
+		stalled = stalled || w.stallTicks > 0 && op.ticks > w.stallTicks
 		if op.ticks > w.limit && (hung == nil || op.ticks > hung.ticks) {
 			hung = op
 		}
 	}
+	changed, onStall := stalled != w.stalled, w.onStall
+	w.stalled = stalled
 	w.mu.Unlock()
+	if changed {
+		onStall(stalled)
+	}
 	if hung != nil {
 		w.fail(fmt.Errorf("%w: %s has not returned for %v; check the kernel's log for disk errors, replace the disk if necessary, and start the node again", ErrStoreHangs, hung.call, time.Duration(w.limit)*watchdogTick))
 	}
+}
+
+// reportStalls sets the field onStall, which must not block. With a timeout of 0 it is never called.
+func (w *watchdog) reportStalls(timeout time.Duration, onStall func(bool)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stallTicks, w.onStall = int((timeout+watchdogTick-1)/watchdogTick), onStall
 }
 
 // begin starts the measurement of a call, and end ends it.

@@ -84,7 +84,8 @@ func (c *Config) controller(id Identity) quorum.Config {
 		HistoryRetentionTime:  orNone(v.Duration("metadata.history.retention.ms")),
 		HistoryRetentionBytes: orNone(v.Int("metadata.history.retention.bytes")),
 		LeaderRebalance:       v.Bool("auto.leader.rebalance.enable"), ImbalanceCheckInterval: v.Duration("leader.imbalance.check.interval.seconds"),
-		Settings: c.Static,
+		StoreTimeout: v.Duration("metadata.log.io.timeout.ms"),
+		Settings:     c.Static,
 		Limits: controller.Limits{
 			RecordsMax: int(v.Int("metadata.max.records.per.batch")), BytesMax: int(v.Int("metadata.max.bytes.per.batch")),
 			SessionTimeout: session, HeartbeatInterval: heartbeat,

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -55,15 +56,19 @@ const (
 // [certs.Store.Network].
 func DialOptions(network env.Network) []grpc.DialOption {
 	var redialer env.Redialer
+	var wasSilent atomic.Bool
 	return []grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()), // the network does the handshake
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-			begun := time.Now()
 			conn, err := redialer.Dial(ctx, address, connectTimeout, func(ctx context.Context) (net.Conn, error) { return network.Dial(ctx, address) })
 			if err != nil {
 				return nil, err
 			}
-			return &greetedConn{conn, time.AfterFunc(max(connectTimeout, time.Since(begun)), func() { conn.Close() })}, nil
+			limit := connectTimeout
+			if wasSilent.Swap(false) {
+				limit = HandshakeTimeout
+			}
+			return &greetedConn{conn, time.AfterFunc(limit, func() { wasSilent.Store(true); conn.Close() })}, nil
 		}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: KeepaliveTime, Timeout: KeepaliveTimeout}),
 		grpc.WithConnectParams(grpc.ConnectParams{

@@ -144,7 +144,9 @@ func (s *sweep) why() string {
 //   - [ProbeTimeout] has passed.
 func (c *Client) sweep(ctx context.Context, enough func(*sweep) bool, grace time.Duration) *sweep {
 	ctx, cancel := context.WithCancel(ctx)
-	s, deadline := &sweep{}, time.Now().Add(ProbeTimeout)
+	s := &sweep{}
+	limit, release := context.WithTimeout(ctx, ProbeTimeout)
+	defer release()
 	results := make(chan Answer)
 	pending := 0
 	ask := func(addresses []string) {
@@ -152,7 +154,7 @@ func (c *Client) sweep(ctx context.Context, enough func(*sweep) bool, grace time
 			if len(s.asked) < controllersMax && !slices.Contains(s.asked, a) {
 				s.asked = append(s.asked, a)
 				pending++
-				go func(deadline time.Time) { results <- c.askUntil(ctx, a, deadline) }(deadline)
+				go func(limit context.Context) { results <- c.askWithin(ctx, limit, a) }(limit)
 			}
 		}
 	}
@@ -171,8 +173,10 @@ func (c *Client) sweep(ctx context.Context, enough func(*sweep) bool, grace time
 			s.answers = append(s.answers, a)
 			if a.Err == nil {
 				s.answered++
-				if now := time.Now(); now.After(deadline) { // after a slow lookup
-					deadline = now.Add(ProbeTimeout)
+				if limit.Err() != nil { // after a slow lookup
+					again, release := context.WithTimeout(ctx, ProbeTimeout)
+					defer release()
+					limit = again
 				}
 				ask(c.learnFrom(a))
 				s.dropDisplaced()
@@ -211,17 +215,16 @@ func (c *Client) learnFrom(a Answer) []string {
 	return addresses
 }
 
-// askUntil is like ask with a deadline. If the lookup of the host name has used up the time, it asks again.
-func (c *Client) askUntil(ctx context.Context, address string, deadline time.Time) Answer {
-	for begun := time.Now(); ; begun = time.Now() {
-		limited, cancel := context.WithDeadline(ctx, deadline)
-		a := c.ask(limited, address)
-		cancel()
-		if a.Err == nil || time.Now().Before(deadline) || !env.AwaitLookup(ctx, address, begun) {
-			return a
-		}
-		deadline = time.Now().Add(ProbeTimeout)
+// askWithin is like ask, and ends with limit, which is derived from ctx. If the lookup of the host name has used up the
+// time, it asks again.
+func (c *Client) askWithin(ctx, limit context.Context, address string) Answer {
+	slowLookup := env.WatchLookup(address)
+	if a := c.ask(limit, address); a.Err == nil || limit.Err() == nil || !slowLookup(ctx) {
+		return a
 	}
+	limit, cancel := context.WithTimeout(ctx, ProbeTimeout)
+	defer cancel()
+	return c.ask(limit, address)
 }
 
 // ask sends a NodeStatus request to one controller.

@@ -109,12 +109,13 @@ func (c *nameCache) run(host string, n *hostName) {
 	n.pending = nil
 }
 
-// AwaitLookup waits for the first lookup of the host in an address, if the network of the operating system has started
-// it. It reports whether this lookup was slow and has succeeded after the given time. An attempt that began at this time
-// and timed out then deserves more time.
-func AwaitLookup(ctx context.Context, address string, since time.Time) bool {
+// WatchLookup must be called before an attempt to connect to an address. If the attempt times out, the returned function
+// reports whether it deserves more time: the first lookup of the host name was slow, and has succeeded since the call of
+// WatchLookup. The function waits for this lookup. Only the network of the operating system starts lookups.
+func WatchLookup(address string) (wasSlow func(context.Context) bool) {
 	host, _, _ := net.SplitHostPort(address)
-	return hostNames.awaitFirst(ctx, host, since)
+	since := time.Now()
+	return func(ctx context.Context) bool { return hostNames.awaitFirst(ctx, host, since) }
 }
 
 func (c *nameCache) awaitFirst(ctx context.Context, host string, since time.Time) bool {

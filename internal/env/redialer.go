@@ -62,9 +62,9 @@ func (r *Redialer) Dial(ctx context.Context, address string, limit time.Duration
 func dialShort(ctx context.Context, address string, limit time.Duration, dial dialFunc) (net.Conn, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	begun := time.Now()
+	slowLookup := WatchLookup(address)
 	defer time.AfterFunc(limit, func() {
-		if AwaitLookup(ctx, address, begun) {
+		if slowLookup(ctx) {
 			Sleep(ctx, limit)
 		}
 		cancel(errDialSlow)

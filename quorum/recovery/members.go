@@ -84,11 +84,11 @@ func surveyMembers(ctx context.Context, o Options, c raftnode.Configuration, sou
 // probe asks one member. A slow lookup of its name must not make a running member look lost.
 func probe(ctx context.Context, prober raftnode.Prober, member raftnode.Server) (raftnode.Probed, error) {
 	for {
-		begun := time.Now()
+		slowLookup := env.WatchLookup(member.Address)
 		limited, cancel := context.WithTimeout(ctx, probeTimeout)
 		said, err := prober.Probe(limited, member)
 		cancel()
-		if err == nil || !env.AwaitLookup(ctx, member.Address, begun) {
+		if err == nil || !slowLookup(ctx) {
 			return said, err
 		}
 	}

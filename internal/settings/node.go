@@ -160,7 +160,7 @@ var Node = inScope(File, []Setting{
 	{Name: "log.cleaner.io.max.bytes.per.second", Type: Double, Unit: "bytes", Min: 1, Default: "1.7976931348623157E308",
 		Doc: "Number of bytes that compactions may read and write in a second."},
 	{Name: "log.scrub.interval.ms", Type: Long, Unit: "ms", Min: 0, Default: "86400000",
-		Doc: "Time between the starts of two checks that read all logs from the disk to find damage. 0 turns the checks off."},
+		Doc: "Time between the starts of two checks that read all logs, and all files of a controller, from the disk to find damage. 0 turns the checks off."},
 	{Name: "log.scrub.io.max.bytes.per.second", Type: Long, Unit: "bytes", Min: 0, Default: "33554432",
 		Doc: "Number of bytes that these checks may read in a second. The default covers 2.9 TB a day. 0 means no limit."},
 	{Name: "replica.high.watermark.checkpoint.interval.ms", Type: Long, Unit: "ms", Min: 1, Default: "5000",

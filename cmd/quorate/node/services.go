@@ -84,8 +84,9 @@ func (c *Config) controller(id Identity) quorum.Config {
 		HistoryRetentionTime:  orNone(v.Duration("metadata.history.retention.ms")),
 		HistoryRetentionBytes: orNone(v.Int("metadata.history.retention.bytes")),
 		LeaderRebalance:       v.Bool("auto.leader.rebalance.enable"), ImbalanceCheckInterval: v.Duration("leader.imbalance.check.interval.seconds"),
-		StoreTimeout: v.Duration("metadata.log.io.timeout.ms"),
-		Settings:     c.Static,
+		StoreTimeout:  v.Duration("metadata.log.io.timeout.ms"),
+		ScrubInterval: orNone(v.Duration("log.scrub.interval.ms")), ScrubBytesPerSecond: orNone(v.Int("log.scrub.io.max.bytes.per.second")),
+		Settings: c.Static,
 		Limits: controller.Limits{
 			RecordsMax: int(v.Int("metadata.max.records.per.batch")), BytesMax: int(v.Int("metadata.max.bytes.per.batch")),
 			SessionTimeout: session, HeartbeatInterval: heartbeat,
@@ -107,7 +108,7 @@ func (c *Config) controller(id Identity) quorum.Config {
 	}
 }
 
-// orNone converts a configured retention of 0 to -1. In the configuration, 0 means that no history is kept. In
+// orNone converts a configured 0 to -1. In the configuration, 0 means no history, no scrubs or no limit. In
 // [quorum.Config], -1 has this meaning, and 0 means the default.
 func orNone[T ~int64](v T) T {
 	if v == 0 {

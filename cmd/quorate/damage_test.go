@@ -138,3 +138,13 @@ func TestVerifyNamesWhatItCannotCheck(t *testing.T) {
 		d.does("topic verify t", 3, "not checked: broker 3 does not answer", "checked 2 replicas")
 	})
 }
+
+func TestScrubberFindsDamageAndTheLeaderHandsOver(t *testing.T) {
+	withDisks(t, func(d *disks) {
+		d.create("1:2:3")
+		d.Corrupt(1, quoratetest.Record("t", 0, 70), quoratetest.FlipBit)
+		d.soon("metadata history t-0", 0, "damagedOffsets: 70-79", "a whole replica leads instead of a damaged one", "broker 1 has no damage any more")
+		d.does("partition elect t-0 --preferred", 0)
+		d.reads("0-299", 300)
+	}, quoratetest.Set("log.scrub.interval.ms", "5000"))
+}

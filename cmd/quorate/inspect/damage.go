@@ -20,9 +20,11 @@ func (s *Status) findDamage(topics []*controllerpb.TopicDescription) {
 			name := fmt.Sprintf("%s-%d", t.GetName(), p.GetState().GetPartition())
 			var gone image.OffsetRanges
 			for _, r := range p.GetDamage() {
-				d, err := image.DamageFrom(r)
+				d, _ := image.DamageFrom(r)
 				gone = gone.With(d.Lost...)
-				if err != nil || d.MayBeRepaired() {
+			}
+			for _, r := range p.GetDamage() {
+				if d, err := image.DamageFrom(r); err != nil || len(d.Damaged.Without(gone)) > 0 {
 					waiting = append(waiting, Problem{name + ": " + d.String() + repairText(r.GetBrokerId(), p.GetState().GetReplicas(), fenced), describeUnhealthy})
 				}
 			}

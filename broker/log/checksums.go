@@ -187,7 +187,7 @@ func (w *checksumsWriter) close() {
 // would look like damage. [Log.reloadProducers] ends the truncation.
 func (l *Log) beforeCut(needed bool) error {
 	l.active().seal = nil
-	if l.cutting = needed; !needed {
+	if l.cutting = needed || len(l.damage.known.get()) > 0; !l.cutting {
 		return nil
 	}
 	return l.storeChecksums(storeCutting)

@@ -65,8 +65,10 @@ type hole struct {
 	From, To int64
 	// Newest is an upper limit of the timestamps of the lost records.
 	Newest int64
-	// Final is set if the bytes cannot be checked again, because the gaps between their batches are not known any more.
+	// Final is set if the bytes cannot be checked again by themselves, because the gaps between their batches are not known any more.
 	Final bool `json:",omitempty"`
+	// GapSum is that of the segment before it was damaged. It recognises a file that is whole again.
+	GapSum uint32 `json:",omitempty"`
 }
 
 func (s *segment) holeList() []hole {

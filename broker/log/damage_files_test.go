@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 	"syscall"
@@ -339,4 +340,41 @@ func TestDamageInALargeSegment(t *testing.T) {
 	wantDamage(t, l, log.Span{Start: 1, End: 2}, log.Span{Start: 3, End: 4})
 	repairFrom(t, l, twin, 1<<20)
 	wantSame(t, l, twin)
+}
+
+// The operator puts a good copy of the file back.
+func TestRestoredFileIsWholeAgain(t *testing.T) {
+	for _, compact := range []bool{false, true} {
+		r, l := mixed(t, 1, 900, compact)
+		records, name := visible(t, l), logFile(foo0, 0, ".log")
+		original := r.read(name)
+		l = r.whileStopped(r.damage(faultenv.Shorten, 0, ".log", 200))
+		if len(l.Damaged()) != 1 {
+			t.Fatalf("damaged: %v", l.Damaged())
+		}
+		l = r.whileStopped(func() { r.write(name, original) })
+		if wantWhole(t, l); !maps.Equal(visible(t, l), records) {
+			t.Errorf("records %v, want %v", visible(t, l), records)
+		}
+	}
+}
+
+// If the list of gaps is lost too, an offset that has moved inside its gap makes the whole segment damaged.
+func TestMovedOffsetWithoutTheListOfGaps(t *testing.T) {
+	r := newCompactedRig(t)
+	r.config.Log.SegmentBytesMax = 400
+	r.start()
+	r.must(follow(t, r.open(foo0), compacted()...))
+	wantWhole(t, r.whileStopped(r.damage(faultenv.Remove, 0, ".gaps", 0)))
+	l := r.whileStopped(func() { r.damage(faultenv.Remove, 0, ".gaps", 0)(); r.damage(faultenv.FlipBit, 0, ".log", 7)() })
+	wantDamage(t, l, log.Span{Start: 0, End: 5})
+}
+
+// No later batch contradicts the epoch of the last one, and the checksums are older than it.
+func TestRaisedEpochOfTheLastSyncedBatch(t *testing.T) {
+	r, _ := filled(t, 50)
+	l := r.whileStopped(func() {})
+	fill(t, l, 4, 1)
+	l = r.whileKilled(l, r.damage(faultenv.FlipBit, 0, ".log", 20*oneBatch+15))
+	wantDamage(t, l, log.Span{Start: 20, End: 21})
 }

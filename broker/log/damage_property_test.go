@@ -133,7 +133,10 @@ func damageAny(r *rig, random *rand.Rand, accept func(path string) bool) string 
 		r.must(faultenv.Damages[1+how].Apply(r.disk, path, at))
 		return fmt.Sprint(faultenv.Damages[1+how], " ", path, " at ", at)
 	}
-	if strings.HasSuffix(path, ".log") && random.IntN(2) == 0 { // the fields outside the checksum of the first batches
+	if random.IntN(6) == 0 {
+		return zero(r, path, at, 1+random.Int64N(200))
+	}
+	if isSegment(path) && random.IntN(2) == 0 { // the fields outside the checksum of the first batches
 		at = min(at, []int64{6, 7, 7, 11, 15}[random.IntN(5)])
 	}
 	file, err := r.disk.OpenFile(path, os.O_RDWR, 0)
@@ -142,6 +145,15 @@ func damageAny(r *rig, random *rand.Rand, accept func(path string) bool) string 
 	_, err = file.WriteAt([]byte{r.read(path)[at] ^ mask}, at)
 	r.must(errors.Join(err, file.Sync(), file.Close()))
 	return fmt.Sprint("xor ", mask, " ", path, " at ", at)
+}
+
+// zero overwrites at most n bytes of a file with zeros.
+func zero(r *rig, path string, at, n int64) string {
+	file, err := r.disk.OpenFile(path, os.O_RDWR, 0)
+	r.must(err)
+	_, err = file.WriteAt(make([]byte, min(n, int64(len(r.read(path)))-at)), at)
+	r.must(errors.Join(err, file.Sync(), file.Close()))
+	return fmt.Sprint(n, " zeros in ", path, " at ", at)
 }
 
 func isSegment(path string) bool { return strings.HasSuffix(path, ".log") }

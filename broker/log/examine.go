@@ -105,7 +105,7 @@ func (l *Log) plan(s *segment, how reading) *examination {
 	}
 	e.newest, _ = s.newest()
 	e.rules = rules{
-		dir: l.dir, span: Span{s.base, s.end.Load()}, mayEndEarly: s.mayEndEarly, history: l.epochs.history(),
+		dir: l.dir, span: Span{s.base, s.end.Load()}, mayEndEarly: s.mayEndEarly, lost: s.lost, history: l.epochs.history(),
 		compacted: config.Compact || l.compactedTo() > s.base, interval: config.IndexIntervalBytes,
 	}
 	for i, x := range s.allIndexes() {
@@ -155,7 +155,25 @@ func (e *examination) inspect() error {
 		}
 		e.file.file, e.file.size = file, min(e.size, info.Size())
 	}
+	if whole, err := e.isWholeAgain(); whole || err != nil {
+		return err
+	}
 	return e.compare(content[1])
+}
+
+// isWholeAgain reports whether a segment with final holes has all its batches and gaps again, because a read error has
+// passed or the operator has restored the file. The survey then contains this result.
+func (e *examination) isWholeAgain() (bool, error) {
+	if !e.fromDisk || len(e.kept) == 0 {
+		return false, nil
+	}
+	trial := e.survey
+	trial.kept, trial.exact, trial.gaps = nil, false, gapList{}
+	if err := trial.run(); err != nil || len(trial.draft().holeList()) > 0 || trial.draft().gapSum != e.kept[0].GapSum {
+		return false, err
+	}
+	e.survey = trial
+	return true, nil
 }
 
 // compare surveys the batches and compares them with the indexes.
@@ -186,7 +204,8 @@ func (e *examination) compare(times []byte) error {
 			e.survey = other
 		}
 	}
-	if d := e.draft(); e.checked && !e.exact && !damaged && d.gapSum != e.gapSum {
+	allBytesGood := e.file.size == e.size && !slices.ContainsFunc(e.draft().holeList(), func(h hole) bool { return h.From < h.To })
+	if e.checked && !e.exact && allBytesGood && e.draft().gapSum != e.gapSum {
 		// The list of gaps is lost, and an offset has changed. Any batch can be the wrong one.
 		e.drafts, e.starts = nil, nil
 		e.beginDraft(e.span.Start, 0)
@@ -198,17 +217,17 @@ func (e *examination) compare(times []byte) error {
 
 // describeHoles sets the fields of the holes that the survey cannot find in the file.
 func (e *examination) describeHoles() {
-	newest, final := e.newest, e.gapSum != 0
+	newest, final, gapSum := e.newest, e.gapSum != 0 || len(e.lost) > 0, e.gapSum
 	if !e.checked {
 		newest = math.MaxInt64
 	}
 	for _, h := range e.holes {
-		newest, final = max(newest, h.Newest), final || h.Final
+		newest, final, gapSum = max(newest, h.Newest), final || h.Final, h.GapSum
 	}
 	for _, d := range e.drafts {
 		holes := d.holeList()
 		for i := range holes {
-			holes[i].Newest, holes[i].Final = newest, final || d.gapSum != 0
+			holes[i].Newest, holes[i].Final, holes[i].GapSum = newest, final || d.gapSum != 0, gapSum
 		}
 	}
 }
@@ -240,7 +259,8 @@ func (l *Log) examine(s *segment, mu sync.Locker, how reading) (changed bool, er
 		mu.Unlock()
 		err := e.inspect()
 		mu.Lock()
-		if l.usable() != nil || !l.has(s) || s.cuts.Load() != e.cuts || !e.active && s.size.Load() != e.size {
+		if l.usable() != nil || !l.has(s) || s.cuts.Load() != e.cuts || !e.active && s.size.Load() != e.size ||
+			!slices.Equal(s.holeList(), e.holes) {
 			return true, l.usable()
 		}
 		if err != nil {

@@ -52,6 +52,12 @@ func (ld *loader) readEvidence() error {
 	} else {
 		ld.sums = checksums{}
 	}
+	if ld.sums.Cutting { // the truncation has not lowered the checkpoint yet
+		c.recovery = ld.sums.Synced
+		if err := l.host.lowerRecovery(l.name, c.recovery); err != nil {
+			return err
+		}
+	}
 	// Other programs lower the recovery point only after a truncation.
 	reliable := !ld.sums.Cutting && (ld.clean || !c.foreign)
 	ld.endKnown = reliable && l.config.Load().KeepDamagedEnd
@@ -63,22 +69,23 @@ func (ld *loader) readEvidence() error {
 	} else if len(ld.epochs) > 0 {
 		ld.retired = ld.epochs[0].StartOffset
 		if ld.exactStart = ld.clean; ld.exactStart { // both files have the log start, so a damaged digit cannot raise it
-			ld.retired = min(ld.retired, max(c.start, ld.firstBase()))
+			first, _ := ld.outerBases()
+			ld.retired = min(ld.retired, max(c.start, first))
 			c.start = ld.retired
 		}
 	}
 	return ld.createMissing(reliable && (valid || !c.foreign && len(ld.epochs) > 0))
 }
 
-// firstBase returns the base offset of the first .log file, or noNext.
-func (ld *loader) firstBase() int64 {
-	first := int64(noNext)
+// outerBases returns the base offsets of the first and the last .log file, or noNext and 0.
+func (ld *loader) outerBases() (first, last int64) {
+	first = noNext
 	for name := range ld.files {
 		if offset, kind, ok := parseFile(name); ok && kind == kindLog {
-			first = min(first, offset)
+			first, last = min(first, offset), max(last, offset)
 		}
 	}
-	return first
+	return first, last
 }
 
 // readEpochs reads the leader epochs. Those in the checksums replace those in the epoch file.
@@ -105,12 +112,14 @@ func (ld *loader) createMissing(startKnown bool) error {
 			bases = append(bases, z.Base)
 		}
 	}
-	for name := range ld.files { // a clean shutdown leaves no index without its segment
-		if offset, kind, ok := parseFile(name); ok && kind == kindOffsetIndex && ld.clean && offset >= ld.retired && offset < ld.checkpoint.recovery {
+	first, last := ld.outerBases()
+	for name := range ld.files { // only at the ends of the log can a crash leave an index without its segment
+		offset, kind, ok := parseFile(name)
+		if ok && kind == kindOffsetIndex && (ld.clean || first < offset && offset < last) && offset >= ld.retired && offset < ld.checkpoint.recovery {
 			bases = append(bases, offset)
 		}
 	}
-	first := slices.Min(append(bases, ld.firstBase()))
+	first = slices.Min(append(bases, first))
 	if start := max(ld.retired, ld.checkpoint.start); startKnown && start < min(first, ld.checkpoint.recovery) {
 		bases = append(bases, start)
 	}
@@ -144,8 +153,10 @@ func (ld *loader) loadSynced(s *segment, next int64) error {
 		sound = ld.applySeal(s, z) && sound
 	} else {
 		hinted := slices.ContainsFunc(ld.hints, span.overlaps)
-		s.mayEndEarly = (ld.l.config.Load().Compact || ld.checkpoint.compacted > s.base) && z == nil && !hinted &&
-			(s.size.Load() > 0 || s.times.entries() == 0)
+		if ld.l.config.Load().Compact || ld.checkpoint.compacted > s.base {
+			s.mayEndEarly = z == nil && !hinted && (s.size.Load() > 0 || s.times.entries() == 0)
+			s.lost = merged(ld.sums.Damaged, span) // without the list of gaps, a wrong offset there could look right
+		}
 		if sound = sound && !hinted; sound && !s.mayEndEarly {
 			end, _, err := s.endBefore(h, next)
 			if err != nil && suspected(s.suspect(err)) == nil {
@@ -277,8 +288,14 @@ func (ld *loader) salvage(s *segment, next, synced int64) (size int64, ok bool, 
 	return size, true, nil
 }
 
-// sealedHistory returns the leader epochs that the checksums confirm.
-func (ld *loader) sealedHistory() history { return history{ld.sums.Epochs, ld.sums.Synced} }
+// sealedHistory returns the leader epochs that the checksums confirm. If the epoch file has no newer ones, they are valid
+// up to the recovery point.
+func (ld *loader) sealedHistory() history {
+	if slices.Equal(ld.stored, ld.sums.Epochs) {
+		return history{ld.sums.Epochs, ld.checkpoint.recovery}
+	}
+	return history{ld.sums.Epochs, ld.sums.Synced}
+}
 
 // contradicts reports whether a batch that follows the offset ld.end contradicts what is known about the synced records.
 func (ld *loader) contradicts(b recordbatch.Batch) bool {

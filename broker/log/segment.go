@@ -52,6 +52,7 @@ type segment struct {
 	replacing      bool   // compaction replaces the files, so the checksums must not describe them
 	wrongIndex     bool   // an index file was found to be damaged when the segment was loaded
 	mayEndEarly    bool   // see rules.mayEndEarly
+	lost           []Span // see rules.lost
 
 	mu sync.Mutex // protects the following fields
 	// maxTimestamp is the largest timestamp in the segment. The first batch with this timestamp ends at maxOffset.

@@ -51,15 +51,18 @@ func (l *Log) markersFor(span Span) (patch []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	var aborted []abortedEntry
-	for _, s := range *l.segments.Load() {
-		aborted = append(aborted, s.abortedEntries()...)
-	}
 	after, err := l.producersAfter(span.End)
 	if err != nil {
 		return nil, err
 	}
-	lost := lostMarkers(span, r.producers, after, aborted, !l.damage.unsure.overlaps(span))
+	lifetime := Span{r.unstable.before(span.Start), after.end} // where the open transactions can have ended
+	sure := !l.damage.unsure.overlaps(lifetime)
+	var aborted []abortedEntry
+	for _, s := range *l.segments.Load() {
+		aborted = append(aborted, s.abortedEntries()...)
+		sure = sure && (s.checked.Load() || !lifetime.overlaps(Span{s.base, s.end.Load()}))
+	}
+	lost := lostMarkers(span, r.producers, after, aborted, sure)
 	if int64(len(lost)) > span.End-span.Start { // each lost marker had an offset, so some of these are not needed
 		if err := l.rankByNextBatch(lost, span.End); err != nil {
 			return nil, err
@@ -95,7 +98,7 @@ func (l *Log) producersAfter(offset int64) (*producers, error) {
 }
 
 // lostMarkers decides which markers replace a span. before is the state of the producers at its start, and after is a
-// state after its end. sure is set if aborted contains all transactions that were aborted in the span.
+// state after its end. sure is set if aborted contains all transactions that were aborted between the two states.
 func lostMarkers(span Span, before, after *producers, aborted []abortedEntry, sure bool) (lost []lostMarker) {
 	add := func(id int64, commit bool, rank int) {
 		if !slices.ContainsFunc(lost, func(m lostMarker) bool { return m.ProducerID == id }) {

@@ -58,6 +58,8 @@ type rules struct {
 	compacted bool
 	// kept contains holes whose bytes are not checked again.
 	kept []hole
+	// lost contains offsets that were damaged before, in which no batch is accepted.
+	lost []Span
 	// split starts a new draft after each hole.
 	split    bool
 	interval int32
@@ -144,6 +146,9 @@ func (v *survey) plausible(b recordbatch.Batch, at, end int64) bool {
 		return false
 	}
 	if at == v.distrusted || len(v.kept) > 0 && slices.ContainsFunc(v.kept, func(h hole) bool { return h.From <= at && at < h.To }) {
+		return false
+	}
+	if len(v.lost) > 0 && slices.ContainsFunc(v.lost, spanOf(b).overlaps) {
 		return false
 	}
 	if known, ok := v.history.at(base); ok {

@@ -283,6 +283,10 @@ func cutFile(file env.File, size int64) error {
 }
 
 func (l *Log) clearIndex(x *sparseIndex) error {
+	if x.written == 0 { // usual for a small log, and thousands of them may be recovered
+		x.tail = nil
+		return nil
+	}
 	file, err := l.handles.acquire(&x.file, true)
 	if err != nil {
 		return err

@@ -73,6 +73,12 @@ type SendLogEnds func(context.Context, *controllerpb.ReportLogEndsRequest) error
 func (rs *Manager) ReportLogEnds(ctx context.Context, send SendLogEnds) {
 	repeat := time.NewTicker(logEndsRepeat)
 	defer repeat.Stop()
+	store := func() {
+		if err := rs.deps.doubts.store(); err != nil {
+			rs.fail("record the logs that are in sync again", err)
+		}
+	}
+	defer store()
 	sent := make(map[image.PartitionID]image.LeaderEpoch)
 	for {
 		im, changed := rs.applied.Watch()
@@ -88,9 +94,7 @@ func (rs *Manager) ReportLogEnds(ctx context.Context, send SendLogEnds) {
 		case <-changed:
 		case <-repeat.C:
 			clear(sent)
-			if err := rs.deps.doubts.store(); err != nil {
-				rs.fail("record the logs that are in sync again", err)
-			}
+			store()
 		case <-ctx.Done():
 			return
 		}
@@ -108,7 +112,7 @@ func (rs *Manager) reportLogEnds(ctx context.Context, im *image.Image, sent map[
 		}
 		sent[id] = p.LeaderEpoch
 		ends = append(ends, &controllerpb.PartitionLogEnd{
-			TopicId: id.Topic.Bytes(), Partition: id.Partition, LeaderEpoch: int32(p.LeaderEpoch), Log: rs.logEnd(id),
+			TopicId: id.Topic.Bytes(), Partition: id.Partition, LeaderEpoch: int32(p.LeaderEpoch), Log: rs.logEnd(id, p),
 		})
 	}
 	call := func(r *controllerpb.ReportLogEndsRequest) error {
@@ -140,13 +144,16 @@ func (rs *Manager) reportLogEnds(ctx context.Context, im *image.Image, sent map[
 }
 
 // logEnd describes the log of a partition without a leader.
-func (rs *Manager) logEnd(id image.PartitionID) *controllerpb.LogEnd {
+func (rs *Manager) logEnd(id image.PartitionID, p image.Partition) *controllerpb.LogEnd {
 	r, err := rs.Get(id)
 	if err != nil {
 		return &controllerpb.LogEnd{Unusable: true}
 	}
 	r.awaitChange() // a former leader may still append
-	return r.logEnd()
+	end := r.logEnd()
+	// A former member has been in the ISR with this log. The power may have failed before the doubt was removed from the disk.
+	end.Unusable = end.Unusable && !image.Contains(p.LastKnownELR, rs.self)
+	return end
 }
 
 func (r *Replica) logEnd() *controllerpb.LogEnd {

@@ -46,8 +46,11 @@ func TestDoubtsSurviveRestarts(t *testing.T) {
 	if _, _, err := h.host(im, id); err != nil {
 		t.Fatal(err)
 	}
-	if end := h.logEnd(id); !end.Unusable || end.HighWatermark != 8 {
+	if end := h.logEnd(id, image.Partition{}); !end.Unusable || end.HighWatermark != 8 {
 		t.Errorf("reported %v, want an unusable log with high watermark 8", end)
+	}
+	if h.logEnd(id, image.Partition{LastKnownELR: []image.BrokerID{1}}).Unusable {
+		t.Error("the log of a former member is unusable")
 	}
 	h.Close()
 }

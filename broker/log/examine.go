@@ -141,19 +141,22 @@ func (e *examination) inspect() error {
 	} else if e.checked {
 		e.wrongIndex = s.path(kindGaps)
 	}
-	e.file = &window{pace: e.pace, readAhead: e.fromDisk}
+	e.file = &window{pace: e.pace}
 	file, err := e.open(f, s.path(kindLog))
 	if e.missing = errors.Is(err, fs.ErrNotExist); !e.missing {
 		if err != nil {
 			return storage("open", s.path(kindLog), err)
 		}
 		defer file.Close()
-		defer e.file.wait()
 		info, err := file.Stat()
 		if err != nil {
 			return storage("stat", s.path(kindLog), err)
 		}
 		e.file.file, e.file.size = file, min(e.size, info.Size())
+		if e.fromDisk && e.file.size > windowBytes {
+			stop := e.file.readAhead()
+			defer stop()
+		}
 	}
 	if whole, err := e.isWholeAgain(); whole || err != nil {
 		return err

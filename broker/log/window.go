@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"syscall"
+
+	"github.com/quorate/quorate/internal/env"
 )
 
 const (
@@ -30,10 +32,8 @@ type window struct {
 	reached    int64 // the highest value of to
 	badSectors int
 
-	// readAhead makes a goroutine read the next window meanwhile. The caller must then call wait before it closes the file.
-	readAhead bool
-	spare     []byte
-	ahead     chan error // the result of reading spare, or nil
+	spare []byte     // for the next window, or nil without readAhead
+	ahead chan error // the result of reading spare, or nil
 }
 
 // at returns at least n bytes from a position on, but nothing after the end of the file. They are valid until the next
@@ -61,16 +61,25 @@ func (w *window) fill(from, to int64) {
 		w.err = w.pace(w.to - w.reached)
 	}
 	w.reached = max(w.reached, w.to)
-	if !w.readAhead || w.to == w.size || w.err != nil {
+	if w.spare == nil || w.to == w.size || w.err != nil {
 		return
-	}
-	if w.spare == nil {
-		w.spare = make([]byte, windowBytes)
 	}
 	next := w.to - sectorBytes // the windows overlap, so that each header is in one of them
 	p, done := w.spare[:min(windowBytes, w.size-next)], make(chan error, 1)
 	w.ahead = done
 	go func() { done <- readFull(w.file, p, next) }()
+}
+
+// readAhead prepares the window for an uncached file: a goroutine reads the next window while the caller uses the current
+// one. The caller must call stop after its last read, and before it closes the file.
+func (w *window) readAhead() (stop func()) {
+	p, release := env.UncachedBuffer(2 * windowBytes)
+	w.buf, w.spare = p[:windowBytes], p[windowBytes:]
+	return func() {
+		w.wait()
+		w.buf, w.spare, w.from, w.to = nil, nil, 0, 0
+		release()
+	}
 }
 
 // wait waits for the read of the next window, and reports whether there was a successful one.

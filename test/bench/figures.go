@@ -113,7 +113,7 @@ var Figures = []Figure{
 	{What: "compact 4,000,000 keys, each written 5 times with 100 B", Unit: "MB/s", Name: "Compaction",
 		Reference: "copy the files and sync the copies", RatioAtLeast: 0.5},
 	{What: "scrub a segment of 1 GB without a rate limit", Unit: "MB/s", Name: "Scrub", Reference: "read the file from the disk", RatioAtLeast: 0.5},
-	{What: "growth of the heap meanwhile", Unit: "MiB", Name: "Scrub", Metric: "heap-", Reference: "the buffer of that read", AtMost: 32},
+	{What: "growth of the resident memory meanwhile", Unit: "MiB", Name: "Scrub", Metric: "memory-", Reference: "the buffer of that read", AtMost: 32},
 	{What: "produce 1 KiB records, acks=all RF 3", Unit: "/s", Name: "ProduceMany", Reference: "acks=1 RF 1, same client"},
 	{What: "the same with TLS and SCRAM: time for each record", Unit: "µs", Name: "TLSProduce", Reference: "without them", RatioAtMost: 1.4},
 	{What: "one record alone, with TLS and SCRAM", Unit: "ms", Name: "TLSProduce", Metric: "one-", Reference: "without them", RatioAtMost: 1.4},

@@ -2,12 +2,12 @@ package bench
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime"
-	"runtime/metrics"
+	"runtime/debug"
 	"testing"
 	"time"
 
@@ -19,8 +19,8 @@ import (
 	"github.com/quorate/quorate/internal/env"
 )
 
-// BenchmarkScrub measures how many MB of a full segment are checked in a second, and how far the heap grows meanwhile. The
-// reference reads the file after it was removed from the page cache.
+// BenchmarkScrub measures how many MB of a full segment are checked in a second, and how far the resident memory grows.
+// The reference reads the file after it was removed from the page cache.
 func BenchmarkScrub(b *testing.B) {
 	dir := b.TempDir()
 	m, err := log.NewManager(env.OS(""), slog.New(slog.DiscardHandler), log.DefaultConfig(dir))
@@ -41,17 +41,20 @@ func BenchmarkScrub(b *testing.B) {
 	if err != nil || l.Flush() != nil {
 		b.Fatal(err, l.Failure())
 	}
-	heap := func() float64 {
-		s := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-		metrics.Read(s)
-		return float64(s[0].Value.Uint64()) / (1 << 20)
+	resident := func() float64 {
+		var size, pages int
+		data, err := os.ReadFile("/proc/self/statm")
+		if _, scanErr := fmt.Sscan(string(data), &size, &pages); scanErr != nil {
+			b.Fatal(err, scanErr)
+		}
+		return float64(pages*os.Getpagesize()) / (1 << 20)
 	}
 	var speed, memory Rounds
 	for b.Loop() {
 		read := readCold(b, filepath.Join(dir, "t-0", "00000000000000000000.log"))
-		runtime.GC()
-		before, peak, began := heap(), 0.0, time.Now()
-		if err := l.Scrub(context.Background(), func(int64) { peak = max(peak, heap()) }); err != nil || l.Damaged() != nil {
+		debug.FreeOSMemory()
+		before, peak, began := resident(), 0.0, time.Now()
+		if err := l.Scrub(context.Background(), func(int64) { peak = max(peak, resident()) }); err != nil || l.Damaged() != nil {
 			b.Fatal(err, l.Damaged())
 		}
 		megabytes := float64(l.Size()) / 1e6
@@ -59,7 +62,7 @@ func BenchmarkScrub(b *testing.B) {
 		memory.Add(peak-before, 1)
 	}
 	speed.Report(b)
-	memory.ReportAs(b, "heap-")
+	memory.ReportAs(b, "memory-")
 }
 
 var plainBatch = recordbatch.Header{ProducerID: recordbatch.NoProducerID}

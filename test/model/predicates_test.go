@@ -72,6 +72,7 @@ var violations = map[string]func(w *World){
 // reached with a planted bug: another predicate fails first.
 func TestPredicatesFail(t *testing.T) {
 	elsewhere := []string{"LastMemberStays", "CancelRestoresReplicas", "UncleanOnlyWithoutCandidate", "PendingEqualsCommittedAtCommit"}
+	elsewhere = append(elsewhere, "RecoveryFindsBestCopy", "RecoveryNeedsOwnDirectories", "LossIsReported") // TestPlantedBugs
 	for _, p := range Predicates {
 		if violations[p.Name] == nil {
 			t.Errorf("no world violates %s", p.Name)

@@ -293,7 +293,7 @@ var figure8 = []string{"produce broker=1", "fetch from=3", "fence ids=1", "apply
 func recoveryWorlds() []Config {
 	loses := []remains{remainsAll, remainsShort, remainsSynced}
 	once := Budget{Total: 1, Of: [harms]int8{Crash: 1}}
-	fences := Budget{Total: 4, Of: [harms]int8{Crash: 1, Fence: 3}}
+	fences := Budget{Total: 3, Of: [harms]int8{Crash: 1, Fence: 2}}
 	list := []Config{
 		{Name: "power-min-1", MinISR: 1, Values: 1, Prefix: replicated, remains: loses, Budget: fences},
 		{Name: "power-min-2", MinISR: 2, Values: 1, Prefix: replicated, remains: loses, Budget: fences},

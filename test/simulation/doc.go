@@ -20,9 +20,22 @@
 //
 // # Guarantees
 //
-// A round has at least one fault, the recovery from it, and 5 seconds of virtual time. Nodes that lose power lose a random
-// part of what they have not synced. Clients produce, commit offsets, run transactions and change topics, most of all when
+// A round has at least one fault, the recovery from it, and 5 seconds of virtual time. Nodes that lose power lose all that they
+// have not synced, or random pages of it. Clients produce, commit offsets, run transactions and change topics, most of all when
 // a fault begins. Meanwhile an operator moves partitions, transfers the active role and replaces controllers.
+//
+// The seed also selects one of three flavours:
+//
+//   - Plain (half of the seeds): at most one broker loses data in a round, to a power loss, an I/O error, damage or a wipe.
+//     Nothing may be lost.
+//   - Synced (seed mod 4 = 2): all topics have flush.messages=1, and any set of nodes loses power. Nothing may be lost.
+//   - Storage (seed mod 4 = 3): topics with and without flush.messages=1, and a compacted one. Several replicas lose power,
+//     have I/O errors or are damaged at once, so the last copy of a record can be destroyed. Around each such fault, the
+//     checker reads all disks itself. A record that still had a good copy must be served by every replica after the round.
+//     A gap is permitted only where the status has named lost offsets. The status must never be healthy for 6 seconds
+//     while a partition or the coordinator acknowledges nothing.
+//
+// Only brokers' files are damaged, because the simulated stores of Raft are not the real ones.
 //
 // The load of the machine has no effect on a result. The simulation does not use TLS. A paused node is cut off, but its
 // goroutines continue to run.

@@ -7,10 +7,15 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"github.com/quorate/quorate/internal/chaos"
 )
 
 // planVariable is the environment variable with the JSON of the plan for TestPlan.
 const planVariable = "SIM_PLAN"
+
+// shortRounds is the number of rounds of a cluster in TestFlavours.
+const shortRounds = 8
 
 // resultPrefix begins the line with the JSON of the result.
 const resultPrefix = "SIM_RESULT "
@@ -52,6 +57,20 @@ func TestPlan(t *testing.T) {
 		fmt.Printf("\n%s%s\n", resultPrefix, line)
 	}()
 	Run(t, p, &r)
+}
+
+// TestFlavours runs the first rounds of a synced cluster and of a storage cluster. The power losses and the damage in them
+// must really destroy data, or the checks would prove nothing.
+func TestFlavours(t *testing.T) {
+	tuneProcess()
+	for seed, destroyed := range map[uint64]chaos.Kind{syncedFlavour: "lost write", 19: withoutCopy} {
+		p := Plan{Seed: seed}
+		p.Rounds = p.rounds()[:shortRounds]
+		var r Result
+		if Run(t, p, &r); r.Faults[destroyed] == 0 {
+			t.Errorf("seed %d has no %s: %v", seed, destroyed, r.Faults)
+		}
+	}
 }
 
 func TestRoundsHaveFaults(t *testing.T) {

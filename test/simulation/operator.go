@@ -185,13 +185,19 @@ func (o *operator) setReplaced(id int) {
 
 // retry calls try until it succeeds, or until the time for the recovery has passed.
 func (o *operator) retry(what string, try func() error) error {
-	for {
-		err := try()
-		if err == nil {
-			return nil
-		}
-		if !env.Sleep(o.ctx, retryPause) {
-			return fmt.Errorf("%s: %w", what, err)
+	if err := until(o.ctx, try); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	return nil
+}
+
+// until calls check until it returns nil or ctx ends. It returns the last error that the end of ctx has not caused.
+func until(ctx context.Context, check func() error) error {
+	err := check()
+	for err != nil && env.Sleep(ctx, retryPause) {
+		if next := check(); next == nil || ctx.Err() == nil {
+			err = next
 		}
 	}
+	return err
 }

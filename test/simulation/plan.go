@@ -94,13 +94,7 @@ func (p Plan) options() []quoratetest.Option {
 	case syncedFlavour:
 		values["flush.messages"] = "1"
 	case storageFlavour:
-		maps.Copy(values, storageSettings)
-		if p.syncsInternalTopics() {
-			values["internal.topics.flush.messages"] = "1"
-		}
-		if !p.verifies() {
-			values["log.scrub.interval.ms"] = strconv.FormatInt(scrubPeriod.Milliseconds(), 10)
-		}
+		maps.Copy(values, p.storageSettings())
 	}
 	options := []quoratetest.Option{quoratetest.Seed(p.Seed), quoratetest.Controllers(controllers), quoratetest.Brokers(p.brokers()), quoratetest.Latency(latencyMax)}
 	for key, value := range values {

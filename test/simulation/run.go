@@ -30,6 +30,9 @@ const (
 	partitions  = 2 // of both topics
 )
 
+// withoutCopy is the name in [Result.Faults] for the acknowledged records that were lost as the promise permits.
+const withoutCopy = "record without a good copy"
+
 // Result describes one run.
 type Result struct {
 	// Rounds is the number of rounds that were run, including the failed one.
@@ -77,7 +80,7 @@ func (r *Result) run(t *testing.T, p Plan) error {
 	}
 	defer w.stop()
 	if s, ok := w.(*storage); ok {
-		defer func() { r.Faults["record without a good copy"] = s.lost }()
+		defer func() { r.Faults[withoutCopy] = s.lost }()
 	}
 	for n, round := range p.rounds() {
 		r.Rounds++

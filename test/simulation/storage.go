@@ -161,7 +161,7 @@ func (s *storage) corrupt(ctx context.Context, broker int, f chaos.Fault) error 
 func (s *storage) repair(ctx context.Context) error {
 	defer context.AfterFunc(ctx, s.cancel)()
 	awaitHealth := func(check func(context.Context) error) error {
-		return s.retry("the cluster did not recover in time", func() error {
+		return until(ctx, func() error {
 			for _, step := range []func(context.Context) error{s.replaceRefusing, s.acceptLosses, check, s.healthy} {
 				if err := step(ctx); err != nil {
 					return err
@@ -182,8 +182,10 @@ func (s *storage) repair(ctx context.Context) error {
 	if err == nil {
 		err = errors.Join(s.changes.Wait(), awaitHealth(check))
 	}
-	s.mayRefuse = 0
-	return err
+	if s.mayRefuse = 0; err != nil {
+		return fmt.Errorf("the cluster did not recover in time: %w", err)
+	}
+	return nil
 }
 
 // replaceRefusing replaces the directory of a broker that has refused to start with a damaged identity file.

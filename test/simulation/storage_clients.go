@@ -55,17 +55,6 @@ func (r *repeater) stop() {
 	r.done.Wait()
 }
 
-// until calls check until it returns nil or ctx ends. It returns the last error that the end of ctx has not caused.
-func until(ctx context.Context, check func() error) error {
-	err := check()
-	for err != nil && env.Sleep(ctx, retryPause) {
-		if next := check(); next == nil || ctx.Err() == nil {
-			err = next
-		}
-	}
-	return err
-}
-
 // table writes keys to a compacted topic and deletes them again. No replica may revive a deleted key or an aborted record.
 type table struct {
 	repeater

@@ -23,12 +23,6 @@ const (
 // scrubPeriod is the period of the scrubbers in a storage cluster that relies on them.
 const scrubPeriod = 4 * time.Second
 
-// storageSettings make checkpoints and compaction frequent.
-var storageSettings = map[string]string{
-	"replica.high.watermark.checkpoint.interval.ms": "1000",
-	"log.cleaner.backoff.ms":                        "400",
-}
-
 // trait reports whether a storage cluster has the trait with this number. Half of the clusters have it.
 func (p Plan) trait(number int) bool { return p.Seed/flavours>>number&1 == 0 }
 
@@ -44,6 +38,23 @@ func (p Plan) minISR() string {
 		return "2"
 	}
 	return "1"
+}
+
+// storageSettings returns the settings of a storage cluster. Frequent checkpoints of the high watermarks make a log look
+// short after a power loss. With rare ones, nothing in a log shows that it has lost records.
+func (p Plan) storageSettings() map[string]string {
+	const checkpoints = "replica.high.watermark.checkpoint.interval.ms"
+	values := map[string]string{"log.cleaner.backoff.ms": "400", checkpoints: "30000"}
+	if p.trait(3) {
+		values[checkpoints] = "1000"
+	}
+	if p.syncsInternalTopics() {
+		values["internal.topics.flush.messages"] = "1"
+	}
+	if !p.verifies() {
+		values["log.scrub.interval.ms"] = strconv.FormatInt(scrubPeriod.Milliseconds(), 10)
+	}
+	return values
 }
 
 // storageDraw draws the rounds of a storage cluster. Unlike those of a [chaos.Schedule], they may destroy the last copy of

@@ -282,6 +282,29 @@ func TestIncompleteEndIsTruncated(t *testing.T) {
 	r.wants(r.open(), c, "0-5")
 }
 
+// A power loss can leave out a sector of the last segment and keep later ones. That is its end, and no gap of damage.
+func TestUnwrittenSectorEndsTheLastSegment(t *testing.T) {
+	r, c := newRig(t), newChain(t, 60)
+	r.cfg.SegmentBytes = 1 << 20
+	r.write(c.entries...)
+	name := r.files(segmentSuffix)[0]
+	data, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	clear(data[sectorBytes : 2*sectorBytes])
+	if err := os.WriteFile(name, data, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	h := r.open()
+	if gaps := h.Gaps(); len(gaps) > 0 || h.End() == c.mark(60) {
+		t.Errorf("the history ends at %v, with the gaps %v", h.End(), gaps)
+	}
+	h.store.close()
+	r.write(c.entries...)
+	r.wants(r.open(), c, "0-59")
+}
+
 // One byte is changed in a closed segment or in the last one, before the start or while the history is open. Only
 // unchanged entries are returned, the damaged ones become a gap, and all others are returned.
 func TestFlippedByteIsAGap(t *testing.T) {

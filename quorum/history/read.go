@@ -245,7 +245,7 @@ func (s *store) rescan(name string, cause error) error {
 		defer s.rollAfterDamage(old)
 	}
 	path := filepath.Join(s.cfg.Dir, name)
-	found, err := scan(uncachedFS{s.cfg.Env.FS}, s.cfg.Dir, name)
+	found, err := scan(uncachedFS{s.cfg.Env.FS}, s.cfg.Dir, name, false)
 	switch {
 	case isUnusable(err):
 		s.metrics.Damaged.Add(1)

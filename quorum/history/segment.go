@@ -18,6 +18,8 @@ const (
 	fillSuffix    = ".fill"
 	otherSuffix   = ".other"
 	fileMode      = 0o600
+	// sectorBytes is the smallest unit that a disk writes.
+	sectorBytes = 512
 )
 
 // run is a part of a segment in which no entries are missing.
@@ -78,8 +80,9 @@ type scanned struct {
 	torn int64
 }
 
-// scan reads a whole segment and finds its valid frames.
-func scan(fs env.FS, dir, name string) (scanned, error) {
+// scan reads a whole segment and finds its valid frames. With unsynced, the segment ends at a sector that a power loss has
+// left unwritten. This is no damage, although later sectors may have been written.
+func scan(fs env.FS, dir, name string, unsynced bool) (scanned, error) {
 	data, err := env.ReadFile(fs, filepath.Join(dir, name))
 	if err != nil {
 		return scanned{}, err
@@ -95,7 +98,7 @@ func scan(fs env.FS, dir, name string) (scanned, error) {
 		i, n, err := frameAt(data[at:])
 		if err != nil {
 			next := nextFrame(data, at+1)
-			if next == len(data) {
+			if next == len(data) || unsynced && hasUnwrittenSector(data, at, next) {
 				out.torn = int64(len(data) - at)
 				break
 			}
@@ -111,6 +114,17 @@ func scan(fs env.FS, dir, name string) (scanned, error) {
 	}
 	s.size = int64(len(data)) - out.torn
 	return out, nil
+}
+
+// hasUnwrittenSector reports whether a sector ends with a zero between two positions. The part of a sector that never
+// reached the disk contains zeros.
+func hasUnwrittenSector(data []byte, from, to int) bool {
+	for at := from | (sectorBytes - 1); at < to; at += sectorBytes {
+		if data[at] == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // frameAt decodes the frame at the start of data.

@@ -102,12 +102,13 @@ func (s *store) openSegment(name string) (*segment, error) {
 	if err != nil {
 		return nil, err
 	}
-	if size, runs, err := readIndex(s.cfg.Env.FS, s.cfg.Dir, name); err == nil && size == info.Size() {
+	size, runs, err := readIndex(s.cfg.Env.FS, s.cfg.Dir, name)
+	if err == nil && size == info.Size() {
 		if h, err := s.readHeader(path); err == nil {
 			return &segment{name: name, header: h, runs: runs, size: size, indexed: true}, nil
 		}
 	}
-	found, err := scan(s.cfg.Env.FS, s.cfg.Dir, name)
+	found, err := scan(s.cfg.Env.FS, s.cfg.Dir, name, errors.Is(err, os.ErrNotExist)) // the index is written after the sync
 	if errors.Is(err, errDamaged) || errors.Is(err, errTorn) {
 		s.metrics.Damaged.Add(1)
 		s.cfg.Logger.Error("history file refused and renamed", "file", path, "error", err)

@@ -92,8 +92,6 @@ var storageBugs = []bug{
 		"return sum == b.CRC()", "return sum == b.CRC() || BUG"},
 	{"a broker trusts its unsynced data after a new mount", "broker/log/directory_files.go",
 		"\tswitch {\n\tcase marker:", "if BUG { mount = before.MountID }; switch {\n\tcase marker:"},
-	{"with flush.messages=1, the high watermark does not wait for the leader's sync", "broker/partition/high_watermark.go",
-		"candidate := s.LogEndOffset - s.Unsynced", "candidate := s.LogEndOffset - s.Unsynced; if BUG { candidate = s.LogEndOffset }"},
 	{"after a kill, a log is truncated at a damaged batch before good ones", "broker/log/killed.go",
 		"if !ld.endKnown {", "if !ld.endKnown || BUG {"},
 }

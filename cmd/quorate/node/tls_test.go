@@ -162,8 +162,11 @@ func TestOtherNodesCannotActAsABroker(t *testing.T) {
 		}
 		_, err = metadata.Via(admin)(t.Context(), "n4"+grpcPort, &controllerpb.FollowRequest{})
 		wantText(t, err, "not a controller")
-		c.network.Down("n4")
+		c.network.Isolate("n4") // its shutdown must not reach the controller
 		go c.nodes[3].stop()
+		synctest.Wait()
+		c.network.Down("n4")
+		c.network.HealAll()
 		time.Sleep(100 * time.Millisecond)
 		if _, fenced := c.broker4(admin); !fenced {
 			t.Error("a dead broker is not fenced early")

@@ -82,10 +82,14 @@ func (rs *Manager) ReportLogEnds(ctx context.Context, send SendLogEnds) {
 	sent := make(map[image.PartitionID]image.LeaderEpoch)
 	for {
 		im, changed := rs.applied.Watch()
+		hadLosses := len(rs.deps.losses.all()) > 0
 		worked, err := rs.reportLogEnds(ctx, im, sent, send)
 		if err != nil && ctx.Err() == nil {
 			rs.log.Warn("the ends of the logs could not be reported; trying again", "error", err)
 			changed = nil
+		}
+		if hadLosses {
+			store() // or a crash would make the broker report them again, perhaps after their confirmation
 		}
 		if worked && !env.Sleep(ctx, logEndsPause) {
 			return

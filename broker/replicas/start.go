@@ -65,6 +65,12 @@ func (rs *Manager) begin(ctx context.Context, im *image.Image) error {
 			return err
 		}
 	}
+	if dropped {
+		// The doubts now contain the old high watermarks. In the checkpoint, they would show the same loss again after a crash.
+		if err := rs.logManager.WriteHighWatermarks(); err != nil {
+			return err
+		}
+	}
 	onDisk := make([]image.PartitionID, len(keep))
 	for i, r := range keep {
 		onDisk[i] = image.PartitionID{Topic: r.TopicID, Partition: r.Name.Partition}

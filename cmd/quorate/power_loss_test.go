@@ -41,3 +41,21 @@ func TestOperatorEndsTheWaitAndConfirmsTheLoss(t *testing.T) {
 		d.does("metadata history t-0", 0, "the acknowledged records at offsets 0 to 29 are lost", "confirmed the loss of records")
 	}, quoratetest.Set("offsets.topic.num.partitions", "1"), quoratetest.Set("internal.topics.flush.messages", "1"))
 }
+
+// The broker is killed before its next regular checkpoint would replace the high watermark from before the power loss.
+func TestConfirmedLossIsNotReportedAfterAnotherCrash(t *testing.T) {
+	withDisks(t, func(d *disks) {
+		d.does("topic create t --replica-assignment 1", 0)
+		d.write(0, 30)
+		time.Sleep(6 * time.Second) // the broker writes its high watermarks
+		d.PowerOff(1)
+		d.Restart(1)
+		d.soon("status", 1, "t-0 has lost acknowledged records: offsets 0 to 29")
+		d.does("partition confirm-loss t-0", 0)
+		d.Kill(1)
+		d.Restart(1)
+		d.WaitISR()
+		time.Sleep(2 * time.Second) // the broker reports the losses that it has found
+		d.does("status", 0, "healthy")
+	})
+}

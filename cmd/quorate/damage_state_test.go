@@ -279,7 +279,7 @@ func TestCompactedReplicasRepairEachOther(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		d.Corrupt(2, quoratetest.Record("t", 0, 0), quoratetest.FlipBit)
 		d.damage(3, quoratetest.FlipBit, 5, 6)
-		d.soon("topic verify t", 1, "are damaged", "\n\nchecked 1 replicas")
+		d.soon("topic verify t", 1, "are damaged", "\n\nchecked 1 replica of")
 		d.Restart(2)
 		d.soon("topic verify t", 3, "checked 2 replicas")
 		for name := range d.Files(2) {

@@ -28,7 +28,7 @@ func TestDamagedSegmentIsRepairedBeforeAMove(t *testing.T) {
 				d.soon("partition elect t-0 --preferred", 0)
 				d.does("partition reassign t-0 --replicas 1,3 --wait=data", 0) // broker 3 reads all records of the leader
 				d.reads("0-299", 300)
-				d.soon("topic verify t", 0, "checked 2 replicas of 1 partitions", "no damage and no difference")
+				d.soon("topic verify t", 0, "checked 2 replicas of 1 partition,", "no damage and no difference")
 				d.does("metadata history t-0", 0, "broker 1 cannot read a part of its log", "broker 1 has no damage any more")
 			})
 		})

@@ -166,11 +166,11 @@ func (a *app) printVerified(checks []*partitionCheck, bytes int64) error {
 	case a.json():
 		a.print(object{{"whole", found+unchecked == 0}, {"sizeBytes", bytes}, {"partitions", partitions}})
 	case found+unchecked == 0:
-		a.printf("checked %d replicas of %d partitions, %s: no damage and no difference", replicas, len(checks), inspect.Size(bytes))
+		a.printf("checked %s of %s, %s: no damage and no difference", withNoun(replicas, "replica"), withNoun(len(checks), "partition"), inspect.Size(bytes))
 	default:
 		t.print()
 		a.printf("")
-		a.printf("checked %d replicas of %d partitions, %s; quorate status shows what is not repaired", replicas, len(checks), inspect.Size(bytes))
+		a.printf("checked %s of %s, %s; quorate status shows what is not repaired", withNoun(replicas, "replica"), withNoun(len(checks), "partition"), inspect.Size(bytes))
 	}
 	if found > 0 {
 		return shown{exitRefused}

@@ -126,3 +126,11 @@ func (p *partitionCheck) json(compared, different image.OffsetRanges) object {
 		{"compared", rangesJSON(compared)}, {"different", rangesJSON(different)},
 	}
 }
+
+// withNoun returns a number with a noun, for example "1 replica" or "3 replicas".
+func withNoun(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}

@@ -88,8 +88,10 @@ func (f Fault) wanted() string {
 		return fmt.Sprintf("the node has no record of %s", f.Partition)
 	case f.Files == "":
 		return fmt.Sprintf("the node has no record of %s at offset %d", f.Partition, f.Offset)
+	case f.Offset < 0:
+		return fmt.Sprintf("the node has no file %s, or only empty ones", filepath.Join(f.Partition, f.Files))
 	}
-	return fmt.Sprintf("no file %s has the byte %d", filepath.Join(f.Partition, f.Files), max(f.Offset, 0))
+	return fmt.Sprintf("no file %s has the byte %d", filepath.Join(f.Partition, f.Files), f.Offset)
 }
 
 // batches returns a place in each batch of a segment that the fault selects. It stops at the first invalid header.

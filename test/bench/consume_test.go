@@ -55,14 +55,22 @@ func BenchmarkConsume(b *testing.B) {
 	costs.ReportAs(b, "cpu-")
 }
 
-// startConsumed starts a cluster with a topic that contains the records, the same number in each partition.
+// startConsumed starts a cluster with the topic of fillConsumed.
 func startConsumed(b *testing.B) *cluster.Cluster {
 	b.Helper()
 	c := cluster.Start(b, cluster.Options{})
+	fillConsumed(b, c)
+	return c
+}
+
+// fillConsumed creates a topic that contains the records, the same number in each partition.
+func fillConsumed(b *testing.B, c *cluster.Cluster) {
+	b.Helper()
 	c.Must(b, "topic", "create", "consumed", "--partitions", strconv.Itoa(consumedPartitions), "--replication-factor", "3")
 	c.WholeISRs(b, time.Minute)
 	client := c.Client(b, kgo.DefaultProduceTopic("consumed"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MaxBufferedRecords(recordsBuffered), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	defer client.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
 	value := make([]byte, recordBytes)
@@ -86,7 +94,6 @@ func startConsumed(b *testing.B) *cluster.Cluster {
 		b.Fatal(err)
 	default:
 	}
-	return c
 }
 
 // consumeAll reads every record once. It returns the number of records per second after the first fetch, so without the

@@ -15,23 +15,22 @@ const noEpoch image.LeaderEpoch = -1
 //
 // This is the recovery point, unless only the process has crashed. A kill tears only the last write, so the records after a
 // bad batch are real, and they may be the only copy. But the leader epochs of unsynced records are stored only in their
-// batches. So the log still ends at a hole in which a new epoch may start: replicas would compare wrong epochs.
+// batches. So the log still ends at a hole whose epochs are unknown: replicas would compare wrong epochs.
 func (ld *loader) writtenEnd(s *segment, next, valid int64) (int64, error) {
 	synced, size := ld.checkpoint.recovery, s.size.Load()
 	if !ld.checkpoint.killed || valid == size && (next == noNext || ld.end == next) {
 		return synced, nil
 	}
-	// The records of a torn batch can contain bytes that look like good batches.
-	if next == noNext && (size-valid < recordbatch.HeaderBytes || int64(needed(ld.headerAt(s.base, valid))) > size-valid) {
+	// The records of a torn batch can contain bytes that look like good batches. A committed batch cannot be torn.
+	if next == noNext && ld.end >= ld.checkpoint.high && (size-valid < recordbatch.HeaderBytes || int64(needed(ld.headerAt(s.base, valid))) > size-valid) {
 		return synced, nil
 	}
 	ld.notTorn = true
 	if !ld.endKnown {
 		return synced, nil
 	}
-	e := ld.l.plan(s, reading{})
-	e.checked, e.span.End, e.boundary, e.history = false, next, synced, ld.sealedHistory()
-	if err := e.inspect(); err != nil {
+	e, err := ld.inspect(s, next, synced)
+	if err != nil {
 		return 0, err
 	}
 	d, before := e.draft(), extended(ld.scanned, e.epochs)
@@ -43,11 +42,28 @@ func (ld *loader) writtenEnd(s *segment, next, valid int64) (int64, error) {
 		if h.To == d.size.Load() {
 			later = ld.firstEpoch(next)
 		}
-		if h.End > synced && (earlier != later || later == noEpoch) {
+		assumed := max(earlier, epochAt(before, h.Start))
+		known := later != noEpoch && (earlier == later || assumed != noEpoch && assumed == h.epochIn(ld.headerAt(s.base, h.From)))
+		if h.End > synced && !known {
 			return max(synced, h.Start), nil
 		}
 	}
 	return max(synced, d.end.Load()), nil
+}
+
+// epochIn returns the leader epoch in the header at the start of a hole, if the hole is exactly this batch. Otherwise it
+// returns noEpoch. header may be nil.
+func (h hole) epochIn(header recordbatch.Batch) image.LeaderEpoch {
+	if size := int64(needed(header)); size == 0 || size != h.To-h.From || spanOf(header) != h.Span {
+		return noEpoch
+	}
+	return image.LeaderEpoch(header.LeaderEpoch())
+}
+
+// raisedAbove reports whether damage has raised the offset of the last batch of a log: it ends above the high watermark,
+// but would end exactly there without the gap before it. end is the offset after the previous batch.
+func raisedAbove(high int64, b recordbatch.Batch, end int64) bool {
+	return b.BaseOffset() > end && end+b.NextOffset()-b.BaseOffset() == high
 }
 
 // epochAt returns the leader epoch of an offset, or noEpoch if the entries start after it.

@@ -115,7 +115,8 @@ func (ld *loader) createMissing(startKnown bool) error {
 	first, last := ld.outerBases()
 	for name := range ld.files { // only at the ends of the log can a crash leave an index without its segment
 		offset, kind, ok := parseFile(name)
-		if ok && kind == kindOffsetIndex && (ld.clean || first < offset && offset < last) && offset >= ld.retired && offset < ld.checkpoint.recovery {
+		if ok && kind == kindOffsetIndex && (ld.clean || first < offset && offset < last) && offset >= ld.retired && offset < ld.checkpoint.recovery &&
+			!ld.files[filepath.Base(segmentPath(ld.l.dir, offset, kindLog))] && !ld.isInsideSeal(offset) {
 			bases = append(bases, offset)
 		}
 	}
@@ -134,6 +135,12 @@ func (ld *loader) createMissing(startKnown bool) error {
 		}
 	}
 	return nil
+}
+
+// isInsideSeal reports whether the checksums show that no segment starts at an offset. An index file with this offset can
+// exist anyway, if a flush has created it again while a truncation removed its segment.
+func (ld *loader) isInsideSeal(offset int64) bool {
+	return slices.ContainsFunc(ld.sums.Segments, func(z seal) bool { return z.Base < offset && offset < z.End })
 }
 
 // loadSynced prepares a segment that ends at the offset next and is synced completely. It reads no batches, unless the
@@ -262,9 +269,8 @@ func (ld *loader) loadLast(s *segment) (ok bool, err error) {
 // [loader.writtenEnd]. next is the base offset of the next segment. It returns the new size of the file, and sets ld.end. If
 // ok is false, nothing is good after the damage and the log ends before it.
 func (ld *loader) salvage(s *segment, next, synced int64) (size int64, ok bool, err error) {
-	e := ld.l.plan(s, reading{})
-	e.checked, e.span.End, e.boundary, e.history = false, next, synced, ld.sealedHistory()
-	if err := e.inspect(); err != nil {
+	e, err := ld.inspect(s, next, synced)
+	if err != nil {
 		return 0, false, err
 	}
 	d := e.draft()
@@ -286,6 +292,14 @@ func (ld *loader) salvage(s *segment, next, synced int64) (size int64, ok bool, 
 	s.checked.Store(false)
 	s.end.Store(end)
 	return size, true, nil
+}
+
+// inspect finds the holes of a segment that is being recovered. next is the base offset of the next segment, and boundary
+// is an offset at which a batch ends.
+func (ld *loader) inspect(s *segment, next, boundary int64) (*examination, error) {
+	e := ld.l.plan(s, reading{})
+	e.checked, e.span.End, e.boundary, e.high, e.history = false, next, boundary, ld.checkpoint.high, ld.sealedHistory()
+	return e, e.inspect()
 }
 
 // sealedHistory returns the leader epochs that the checksums confirm. If the epoch file has no newer ones, they are valid

@@ -263,8 +263,11 @@ func (ld *loader) raisedByDamage(b recordbatch.Batch, file io.ReaderAt, position
 	if n := len(ld.scanned); n > 0 {
 		before = int32(ld.scanned[n-1].Epoch)
 	}
-	if b.BaseOffset() == ld.end && b.LeaderEpoch() == before || size-position < recordbatch.HeaderBytes {
+	if b.BaseOffset() == ld.end && b.LeaderEpoch() == before {
 		return false, nil
+	}
+	if size-position < recordbatch.HeaderBytes {
+		return raisedAbove(ld.checkpoint.high, b, ld.end), nil
 	}
 	following := make(recordbatch.Batch, recordbatch.HeaderBytes)
 	if err := readFull(file, following, position); err != nil || needed(following) == 0 {

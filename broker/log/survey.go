@@ -50,7 +50,9 @@ type rules struct {
 	mayEndEarly bool
 	// boundary is an offset at which a batch ends, or 0.
 	boundary int64
-	history  history
+	// high is the high watermark in the checkpoint, or 0.
+	high    int64
+	history history
 	// gaps lists all gaps, if exact is set. Otherwise any gap is accepted that the next batch does not contradict.
 	gaps  gapList
 	exact bool
@@ -88,7 +90,13 @@ func (v *survey) run() error {
 			continue
 		}
 		to, base := v.resume(at, end)
-		v.addHole(hole{Span: Span{end, base}, From: at, To: to})
+		h := hole{Span: Span{end, base}, From: at, To: to}
+		v.addHole(h)
+		if _, known := v.history.at(end); !known && to < v.file.size {
+			if next := recordbatch.Batch(v.headers[0][:]).LeaderEpoch(); int32(h.epochIn(v.header(1, at))) == next {
+				v.noteEpoch(next, end) // the epoch of the next good batch starts with the damaged one
+			}
+		}
 		at, end, resumed = to, base, true
 	}
 	if end < v.span.End && v.span.End != noNext && !v.mayEndEarly {
@@ -97,10 +105,15 @@ func (v *survey) run() error {
 	return v.file.err
 }
 
-func (v *survey) accept(b recordbatch.Batch, at, end int64, afterHole bool) {
-	if n := len(v.epochs); n == 0 || int32(v.epochs[n-1].Epoch) < b.LeaderEpoch() {
-		v.epochs = append(v.epochs, EpochEntry{image.LeaderEpoch(b.LeaderEpoch()), end})
+// noteEpoch records that a leader epoch starts at an offset, if the epoch is new.
+func (v *survey) noteEpoch(epoch int32, start int64) {
+	if n := len(v.epochs); n == 0 || int32(v.epochs[n-1].Epoch) < epoch {
+		v.epochs = append(v.epochs, EpochEntry{image.LeaderEpoch(epoch), start})
 	}
+}
+
+func (v *survey) accept(b recordbatch.Batch, at, end int64, afterHole bool) {
+	v.noteEpoch(b.LeaderEpoch(), end)
 	if afterHole && v.split && end > v.draft().base {
 		v.beginDraft(end, at)
 	} else if afterHole {
@@ -171,7 +184,7 @@ func (v *survey) continues(b recordbatch.Batch, at, end int64) bool {
 	after := at + int64(b.Size())
 	following := v.header(1, after)
 	if following == nil {
-		return true
+		return v.exact || v.span.End != noNext || !raisedAbove(v.high, b, end)
 	}
 	base := following.BaseOffset()
 	if newGap && end < base && base < b.NextOffset() {

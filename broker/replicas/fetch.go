@@ -111,6 +111,9 @@ func (fl followedLog) RestartAt(offset int64) error {
 func (fl followedLog) AppendAsFollower(records []byte, epoch image.LeaderEpoch) error {
 	err := fl.change(func(l *log.Log) error {
 		_, err := l.AppendAsFollower(records, epoch)
+		if err == nil {
+			fl.r.checkReplaced(records)
+		}
 		return err
 	})
 	if errors.Is(err, log.ErrCorruptBatch) || errors.Is(err, log.ErrInvalidRecord) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/broker/log"
+	"github.com/quorate/quorate/broker/recordbatch"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/logend"
@@ -202,7 +203,9 @@ func (rs *Manager) settleDoubts(im *image.Image, local *image.BrokerChanges) {
 func (fl followedLog) RemoveCommitted(offset, leaderEnd int64) error {
 	r := fl.r
 	return fl.change(func(l *log.Log) error {
-		high := max(l.HighWatermark(), r.deps.doubts.get(r.id).High)
+		committed := l.HighWatermark()
+		high := max(committed, r.deps.doubts.get(r.id).High)
+		lastEpoch, _ := l.LastRecordEpoch()
 		end, err := l.TruncateAndKeep(offset)
 		if err != nil {
 			return err
@@ -210,12 +213,39 @@ func (fl followedLog) RemoveCommitted(offset, leaderEnd int64) error {
 		r.deps.metrics.committedRemoved.Inc()
 		r.deps.slog.Error("the leader lacks committed records of this replica; their batches are kept in the files *.removed of the log",
 			"partition", l.Name().String(), "leaderEpoch", fl.epoch, "from", end, "highWatermark", high)
-		// Compaction can remove the first records of a leader epoch, or all of them. A replica that has copied such a log has
-		// other starts of epochs than one that was away. The logs then seem to diverge, although nothing is lost.
-		compacted := l.Config().Compact && leaderEnd >= high
-		if !compacted && r.deps.brokers().Feature(image.FeatureMetadataVersion) >= image.DurabilityMetadataVersion {
-			r.deps.losses.add(image.Loss{Partition: r.id, First: offset, End: high, LeaderEpoch: fl.epoch})
+		if r.deps.brokers().Feature(image.FeatureMetadataVersion) < image.DurabilityMetadataVersion {
+			return nil
+		}
+		loss := image.Loss{Partition: r.id, First: offset, End: high, LeaderEpoch: fl.epoch}
+		if l.Config().Compact && leaderEnd >= high {
+			r.replaced = &replacedRecords{loss, committed, lastEpoch}
+		} else {
+			r.deps.losses.add(loss)
 		}
 		return nil
 	})
+}
+
+// replacedRecords describes committed records that a follower has removed from a compacted log, and that may not be lost.
+//
+// The compaction of earlier releases can remove the last records of a leader epoch. A leader that has copied such a log
+// assigns the gap to the next epoch. The logs then seem to diverge, although nothing is lost. After a real loss, the leader
+// has newer records at these offsets, and not a gap.
+type replacedRecords struct {
+	loss image.Loss
+	// committed and lastEpoch are the high watermark and the newest leader epoch of the log before the truncation.
+	committed int64
+	lastEpoch image.LeaderEpoch
+}
+
+// checkReplaced reports the loss in r.replaced if the batches from the leader confirm it. The caller must hold r.changing.
+func (r *Replica) checkReplaced(records []byte) {
+	old := r.replaced
+	if old == nil {
+		return
+	}
+	r.replaced = nil
+	if b, _, err := recordbatch.Next(records); err == nil && b.BaseOffset() < old.committed && image.LeaderEpoch(b.LeaderEpoch()) > old.lastEpoch {
+		r.deps.losses.add(old.loss)
+	}
 }

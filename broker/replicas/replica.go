@@ -37,6 +37,10 @@ type Replica struct {
 	// removalWarned is set after a warning that tombstones wait for an absent replica, until they wait no longer.
 	removalWarned atomic.Bool
 
+	// replaced is set from a truncation of a compacted log below its high watermark until the next append. changing
+	// protects it.
+	replaced *replacedRecords
+
 	// lost contains the damaged offsets that no other replica had in the last round of the repair. found contains the
 	// damage that was found while the log is verified, and is nil otherwise.
 	lost, found atomic.Pointer[image.OffsetRanges]

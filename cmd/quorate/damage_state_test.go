@@ -318,3 +318,23 @@ func (d *disks) wantState(end int64, want string) {
 		d.t.Fatalf("the keys are %q, want %q", got, want)
 	}
 }
+
+// The new leader has written other records at the lost offsets when the only copy returns.
+func TestLossInACompactedTopicIsReported(t *testing.T) {
+	withDisks(t, func(d *disks) {
+		d.does("topic create t --replica-assignment 1:2 --config min.insync.replicas=1 --config cleanup.policy=compact", 0)
+		c := d.client()
+		defer c.Close()
+		d.send(c, "a=1")
+		d.Stop(2)
+		d.send(c, "b=1", "c=1")
+		d.Stop(1)
+		d.Restart(2)
+		d.soon("partition elect --unclean t-0", 0)
+		other := d.client()
+		defer other.Close()
+		d.send(other, "d=1", "e=1", "f=1")
+		d.Restart(1)
+		d.soon("status", 1, "t-0 has lost acknowledged records: offsets 1 to 2")
+	})
+}

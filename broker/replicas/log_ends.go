@@ -74,23 +74,14 @@ type SendLogEnds func(context.Context, *controllerpb.ReportLogEndsRequest) error
 func (rs *Manager) ReportLogEnds(ctx context.Context, send SendLogEnds) {
 	repeat := time.NewTicker(logEndsRepeat)
 	defer repeat.Stop()
-	store := func() {
-		if err := rs.deps.doubts.store(); err != nil {
-			rs.fail("record the logs that are in sync again", err)
-		}
-	}
-	defer store()
+	defer rs.storeDoubts()
 	sent := make(map[image.PartitionID]image.LeaderEpoch)
 	for {
 		im, changed := rs.applied.Watch()
-		hadLosses := len(rs.deps.losses.all()) > 0
 		worked, err := rs.reportLogEnds(ctx, im, sent, send)
 		if err != nil && ctx.Err() == nil {
 			rs.log.Warn("the ends of the logs could not be reported; trying again", "error", err)
 			changed = nil
-		}
-		if hadLosses {
-			store() // or a crash would make the broker report them again, perhaps after their confirmation
 		}
 		if worked && !env.Sleep(ctx, logEndsPause) {
 			return
@@ -99,10 +90,17 @@ func (rs *Manager) ReportLogEnds(ctx context.Context, send SendLogEnds) {
 		case <-changed:
 		case <-repeat.C:
 			clear(sent)
-			store()
+			rs.storeDoubts()
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// storeDoubts writes the doubts that remain, if they have changed. Only the goroutine of ReportLogEnds may call it.
+func (rs *Manager) storeDoubts() {
+	if err := rs.deps.doubts.store(); err != nil {
+		rs.fail("record the logs that are in sync again", err)
 	}
 }
 
@@ -143,6 +141,7 @@ func (rs *Manager) reportLogEnds(ctx context.Context, im *image.Image, sent map[
 			rs.deps.losses.reported(l)
 			rs.deps.doubts.remove(l.Partition)
 		}
+		rs.storeDoubts() // otherwise the broker would report these losses again after a crash
 		worked = true
 	}
 	return worked, nil

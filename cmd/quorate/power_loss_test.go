@@ -51,6 +51,7 @@ func TestConfirmedLossIsNotReportedAfterAnotherCrash(t *testing.T) {
 		d.PowerOff(1)
 		d.Restart(1)
 		d.soon("status", 1, "t-0 has lost acknowledged records: offsets 0 to 29")
+		time.Sleep(200 * time.Millisecond) // the broker reports the loss that the controller has already recorded
 		d.does("partition confirm-loss t-0", 0)
 		d.Kill(1)
 		d.Restart(1)

@@ -78,6 +78,9 @@ func kafkaKey(name string) (Setting, bool) {
 		return s, true
 	}
 	best, found := Setting{Name: name, Scope: File}, 0
+	if strings.HasPrefix(name, "internal.topic") {
+		return best, false // not one of Kafka's internal keys, but a misspelled internal.topics.flush.messages
+	}
 	for _, k := range KafkaKeys {
 		for _, known := range strings.Fields(k.Names) {
 			match := name == known || strings.HasSuffix(known, ".") && strings.HasPrefix(name, known)

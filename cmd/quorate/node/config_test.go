@@ -89,6 +89,7 @@ func TestLoadRefuses(t *testing.T) {
 	controller := "process.roles=controller\nnode.id=1001\nlog.dirs=/d\nlisteners=GRPC://h:9192,RAFT://h:9292\n"
 	for _, c := range []struct{ name, text, want string }{
 		{"unknown key", brokerFile + "num.partition=3", "unknown key num.partition; did you mean num.partitions?"},
+		{"unknown key with a prefix of Kafka", brokerFile + "internal.topic.flush.messages=1", "did you mean internal.topics.flush.messages?"},
 		{"unknown far key", brokerFile + "zzz=3", "unknown key zzz; quorate server --print-config lists all keys"},
 		{"out of range under another name", brokerFile + "log.segment.bytes=3", `log.segment.bytes="3": must be a whole number from 61 to 2147483647`},
 		{"not a number", brokerFile + "num.partitions=three", `num.partitions="three": must be a whole number from 1 to 2147483647`},
@@ -106,7 +107,7 @@ func TestLoadRefuses(t *testing.T) {
 		{"nodes without certificates", brokerFile + "listener.name.grpc.ssl.client.auth=requested", "listener.name.grpc.ssl.client.auth must be required"},
 		{"encryption between brokers", brokerFile + "security.inter.broker.protocol=SSL", "security.inter.broker.protocol is SSL, but nodes connect with PLAINTEXT"},
 		{"encrypted listener", brokerFile + "listener.security.protocol.map=KAFKA:SASL_SSL", "sasl.enabled.mechanisms is not set"},
-		{"durability", brokerFile + "log.flush.interval.messages=1", `log.flush.interval.messages="1": must be 9223372036854775807`},
+		{"durability", brokerFile + "log.flush.interval.messages=0", `log.flush.interval.messages="0": must be a whole number from 1 to`},
 		{"compaction", brokerFile + "log.cleaner.enable=false", `log.cleaner.enable="false": must be true: compacted topics are always compacted`},
 		{"session too short", brokerFile + "broker.session.timeout.ms=4000", "broker.session.timeout.ms is 4000; it must be more than twice broker.heartbeat.interval.ms (2000)"},
 		{"no roles", "node.id=1", "process.roles is not set"},

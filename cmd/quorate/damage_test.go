@@ -135,7 +135,7 @@ func TestVerifyNamesWhatItCannotCheck(t *testing.T) {
 		d.does("topic verify nothing", 1, "UNKNOWN_TOPIC_OR_PARTITION")
 		d.soon("topic verify t -o json", 0, `"whole":true`, `"compared":[{"start":0,"end":300}]`)
 		d.Kill(3)
-		d.does("topic verify t", 3, "not checked: broker 3 does not answer", "checked 2 replicas")
+		d.does("topic verify t", 3, "not checked: broker 3 does not answer", "checked 2 replicas of 1 partition; 1 replica could not be checked")
 	})
 }
 

@@ -167,6 +167,10 @@ func (a *app) printVerified(checks []*partitionCheck, bytes int64) error {
 		a.print(object{{"whole", found+unchecked == 0}, {"sizeBytes", bytes}, {"partitions", partitions}})
 	case found+unchecked == 0:
 		a.printf("checked %s of %s, %s: no damage and no difference", withNoun(replicas, "replica"), withNoun(len(checks), "partition"), inspect.Size(bytes))
+	case found == 0:
+		t.print()
+		a.printf("")
+		a.printf("checked %s of %s; %s could not be checked", withNoun(replicas, "replica"), withNoun(len(checks), "partition"), withNoun(unchecked, "replica"))
 	default:
 		t.print()
 		a.printf("")

@@ -58,7 +58,8 @@ func (ld *loader) readEvidence() error {
 			return err
 		}
 	}
-	// Other programs lower the recovery point only after a truncation.
+	// The recovery point can be too high after a crash during a truncation. This release marks a truncation beforehand, but
+	// other programs do not.
 	reliable := !ld.sums.Cutting && (ld.clean || !c.foreign)
 	ld.endKnown = reliable && l.config.Load().KeepDamagedEnd
 	if err := ld.readEpochs(); err != nil {
@@ -103,7 +104,8 @@ func (ld *loader) readEpochs() error {
 	return nil
 }
 
-// createMissing creates the missing .log files. If startKnown is set, ld.retired is not above the log start.
+// createMissing creates an empty .log file for each segment that the checksums or an index file name, and that is missing.
+// If startKnown is set, the log start is reliable, so a first file that starts above it shows a missing segment too.
 func (ld *loader) createMissing(startKnown bool) error {
 	var bases []int64
 	ld.seals = make(map[int64]*seal, len(ld.sums.Segments))

@@ -257,7 +257,7 @@ func (ld *loader) indexBatches(s *segment, next int64) (valid int64, err error) 
 
 // raisedByDamage reports whether damage has raised the offset or the leader epoch of b. Such a batch looks like the first
 // one after a gap or an election. But the following batch, at position in a file of this size, then continues the
-// batches before b.
+// batches before b. The last batch is compared with the high watermark instead.
 func (ld *loader) raisedByDamage(b recordbatch.Batch, file io.ReaderAt, position, size int64) (bool, error) {
 	before := int32(-1) // the leader epoch before b, if it is known
 	if n := len(ld.scanned); n > 0 {

@@ -128,7 +128,9 @@ func amendRegistration(v View, req *controllerpb.RegisterBrokerRequest, r *regis
 	liveness := v.Liveness.Registered(r.id, v.Now, state.SettledOffset).Unfenced(r.id, state.UnfencedSince) // it continues to serve
 	d.Liveness = &liveness
 	what := "registration amended"
-	if left > 0 {
+	if left > 0 && len(r.lost) == 0 {
+		what = fmt.Sprintf("registration changed: loading the logs showed that %d replicas may lack unsynced records", left)
+	} else if left > 0 {
 		what = fmt.Sprintf("registration changed: loading the logs showed that %d replicas are lost", left)
 	}
 	d.because("broker "+r.id.String(), "%s", what)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
@@ -29,6 +30,8 @@ func (a Access) Scrub(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// The topics of Admins change so often that one of them would be missing in almost every check.
+	topics = slices.DeleteFunc(topics, func(t *controllerpb.TopicDescription) bool { return strings.HasPrefix(t.GetName(), "churn-") })
 	listed, err := controllerpb.NewReaderApiClient(c).ListBrokers(ctx, &controllerpb.ListBrokersRequest{})
 	for _, b := range listed.GetBrokers() {
 		id := b.GetRegistration().GetBrokerId()

@@ -220,6 +220,9 @@ func (m *Manager) topicIDOf(dir string) (image.TopicID, error) {
 	if err != nil && !isUnreadable(err) {
 		return id, err
 	}
+	if !id.IsZero() && m.wasRead(dir, id) {
+		return id, err
+	}
 	var c struct{ Generation, TopicID string }
 	if ok, _ := readChecked(m.env.FS, reading{}, filepath.Join(dir, checksumsFile), &c); !ok || c.Generation != m.sums.generation() {
 		return id, err
@@ -228,8 +231,24 @@ func (m *Manager) topicIDOf(dir string) (image.TopicID, error) {
 	if invalid != nil || known == id || !id.IsZero() && !almostEqual(known, id) {
 		return id, err
 	}
+	m.wasRead(dir, known) // the wrong id must not count as compared
 	m.rebuilt(filepath.Join(dir, partitionMetadataFile))
 	return known, rewritePartitionMetadata(m.env.FS, dir, known)
+}
+
+// wasRead reports whether the previous call for a directory had the same id, which was then compared with the checksums. A
+// start reads each id three times. After the start, it returns false.
+func (m *Manager) wasRead(dir string, id image.TopicID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.loaded || m.idsRead[dir] == id {
+		return !m.loaded
+	}
+	if m.idsRead == nil {
+		m.idsRead = make(map[string]image.TopicID)
+	}
+	m.idsRead[dir] = id
+	return false
 }
 
 // almostEqual reports whether two ids differ as after a change of one character. The ids of two topics are random, so

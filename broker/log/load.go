@@ -246,10 +246,18 @@ func (ld *loader) placeOffsets() error {
 	if err := ld.examineSuspects(); err != nil {
 		return err
 	}
-	if err := l.reloadProducers(ld.end, ld.scannedFrom); err != nil {
+	if err := l.reloadProducersFrom(ld.listSnapshots, ld.end, ld.scannedFrom); err != nil {
 		return err
 	}
 	return ld.storeAborted()
+}
+
+// listSnapshots lists the directory again only if it had a snapshot, because thousands of small logs may be loaded.
+func (ld *loader) listSnapshots() ([]int64, error) {
+	if len(ld.snapshots) == 0 {
+		return nil, nil
+	}
+	return ld.l.listSnapshots()
 }
 
 // storeAborted syncs the aborted transactions of the segments that were checked batch by batch. The recovery point may

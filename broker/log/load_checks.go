@@ -39,9 +39,12 @@ type evidence struct {
 // missing, so that the other steps find it to be too short.
 func (ld *loader) readEvidence() error {
 	l, c := ld.l, &ld.checkpoint
-	valid, err := readChecked(l.env.FS, reading{}, filepath.Join(l.dir, checksumsFile), &ld.sums)
-	if err != nil {
-		return err
+	valid := ld.files[checksumsFile]
+	if valid {
+		var err error
+		if valid, err = readChecked(l.env.FS, reading{}, filepath.Join(l.dir, checksumsFile), &ld.sums); err != nil {
+			return err
+		}
 	}
 	if valid && ld.sums.TopicID == l.topicID.String() {
 		ld.hints = ld.sums.Damaged
@@ -92,7 +95,9 @@ func (ld *loader) outerBases() (first, last int64) {
 // readEpochs reads the leader epochs. Those in the checksums replace those in the epoch file.
 func (ld *loader) readEpochs() error {
 	var err error
-	ld.stored, err = readEpochs(ld.l.env.FS, ld.l.dir)
+	if ld.files[epochFile] {
+		ld.stored, err = readEpochs(ld.l.env.FS, ld.l.dir)
+	}
 	if err != nil && !errors.Is(err, ErrMalformed) && !isUnreadable(err) {
 		return err
 	}

@@ -46,6 +46,8 @@ type Manager struct {
 	mu sync.Mutex // protects the following fields; a log's locks are never taken while it is held
 	// started is set by Start, and loaded by FinishLoading.
 	started, loaded bool
+	// idsRead contains the topic id of each directory until the logs are loaded.
+	idsRead map[string]image.TopicID
 	// loadFailed is set if a log could not be loaded. The shutdown must then not be marked as clean, because the next
 	// start would trust this log without checking it.
 	loadFailed bool
@@ -351,5 +353,5 @@ func (m *Manager) each(n int, f func(i int)) {
 func (m *Manager) FinishLoading() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.loaded = true
+	m.loaded, m.idsRead = true, nil
 }

@@ -23,6 +23,11 @@ func (l *Log) reloadProducers(end, unindexed int64) error {
 	if err := l.dropSnapshots(end); err != nil {
 		return err
 	}
+	return l.reloadProducersFrom(l.listSnapshots, end, unindexed)
+}
+
+// reloadProducersFrom is reloadProducers for a log without snapshots above end. list returns the offsets of the others.
+func (l *Log) reloadProducersFrom(list func() ([]int64, error), end, unindexed int64) error {
 	l.collectHoles()
 	if l.cutting {
 		l.cutting = false
@@ -33,7 +38,7 @@ func (l *Log) reloadProducers(end, unindexed int64) error {
 	l.offsets.Lock()
 	l.offsets.frozen = l.offsets.unstable.before(l.offsets.high) + 1
 	l.offsets.Unlock()
-	err := l.retryingLocked(func() error { return l.restoreProducers(end, unindexed) })
+	err := l.retryingLocked(func() error { return l.restoreProducers(list, end, unindexed) })
 	l.offsets.Lock()
 	l.offsets.frozen = 0
 	l.offsets.Unlock()
@@ -45,8 +50,8 @@ func (l *Log) reloadProducers(end, unindexed int64) error {
 }
 
 // restoreProducers is one attempt of reloadProducers.
-func (l *Log) restoreProducers(end, unindexed int64) error {
-	snapshots, err := l.listSnapshots()
+func (l *Log) restoreProducers(listSnapshots func() ([]int64, error), end, unindexed int64) error {
+	snapshots, err := listSnapshots()
 	if err != nil {
 		return err
 	}

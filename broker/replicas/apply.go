@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"weak"
 
 	"golang.org/x/sync/errgroup"
 
@@ -255,12 +256,25 @@ func (rs *Manager) configure(im *image.Image, list []*Replica) {
 	}
 }
 
+// topicConfig is the settings of a topic's logs in one image.
+type topicConfig struct {
+	im     weak.Pointer[image.Image]
+	topic  string
+	config log.LogConfig
+}
+
+// configOf returns the settings of a topic's logs. Callers ask for one partition after the other, so it caches the last
+// result.
 func (rs *Manager) configOf(im *image.Image, topic string) log.LogConfig {
+	if last := rs.lastConfig.Load(); last != nil && last.im.Value() == im && last.topic == topic {
+		return last.config
+	}
 	c, err := logConfig(im, topic, rs.base, rs.settings)
 	if err != nil {
 		rs.log.Error("unreadable topic setting", "topic", topic, "error", err)
 	}
 	c.KeepDamagedEnd = im.Feature(image.FeatureMetadataVersion) >= image.DurabilityMetadataVersion
+	rs.lastConfig.Store(&topicConfig{weak.Make(im), topic, c})
 	return c
 }
 

@@ -53,6 +53,8 @@ type Manager struct {
 	holding atomic.Bool
 	// taken is the metadata image that is being applied, or the last one that was applied.
 	taken atomic.Pointer[image.Image]
+	// lastConfig is the last result of configOf.
+	lastConfig atomic.Pointer[topicConfig]
 	// deletions contains the errors of failed removals of deleted topics.
 	deletions *deletions
 	heldNow   heldNow

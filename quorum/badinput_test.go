@@ -197,7 +197,7 @@ func TestOperatorRequestsThatAreWrong(t *testing.T) {
 			r, err := b.operator.CreatePartitions(ctx, &controllerpb.CreatePartitionsRequest{Topics: []*controllerpb.CreatePartitionsTopic{{Name: "t", Count: math.MinInt32}}})
 			return r.GetTopics()[0].GetError(), err
 		})
-		b.harmless("a level that no node supports", controllerpb.ErrorCode_ERROR_CODE_INVALID_UPDATE_VERSION, []string{"supported by no node", "brokers 1, 2 support 1-2"}, func(ctx context.Context) (*controllerpb.Error, error) {
+		b.harmless("a level that no node supports", controllerpb.ErrorCode_ERROR_CODE_INVALID_UPDATE_VERSION, []string{"supported by no node", "brokers 1, 2 support 1-3"}, func(ctx context.Context) (*controllerpb.Error, error) {
 			_, err := b.operator.UpdateFeatures(ctx, &controllerpb.UpdateFeaturesRequest{Updates: []*controllerpb.FeatureUpdate{{Name: "metadata.version", Level: math.MaxInt32, Type: upgrade}}})
 			return nil, err
 		})

@@ -371,6 +371,9 @@ func (s *script) refuseConnections() string {
 	id := int32(s.int("id", 0))
 	epoch := s.int("epoch", int(s.h.broker(id).Epoch))
 	d, err := controller.FenceRefusingBroker(s.h.view(), image.BrokerID(id), image.BrokerEpoch(epoch), "b:9192")
+	if s.has("restarted") {
+		d, err = controller.FenceRestartedBroker(s.h.view(), image.BrokerID(id), image.BrokerEpoch(epoch))
+	}
 	return carryOut(s.h, d, err) + reasonLines(d.Reasons)
 }
 

@@ -295,9 +295,9 @@ func TestRepairFromOtherProgressOfCompaction(t *testing.T) {
 func TestPowerLossDuringRepair(t *testing.T) {
 	for seed := range uint64(80) {
 		random, compact := newRandom(seed), seed%2 == 1
-		r, l := mixed(t, seed, 900, compact)
+		r, _ := mixed(t, seed, 900, compact)
 		_, twin := mixed(t, seed, 900, compact)
-		l = r.whileStopped(func() { damageAny(r, random, isSegment); damageAny(r, random, isSegment) })
+		l := r.whileStopped(func() { damageAny(r, random, isSegment); damageAny(r, random, isSegment) })
 		scrub(t, l)
 		good, steps := readable(t, l), random.IntN(10)
 		r.hook = func(string) {

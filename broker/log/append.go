@@ -97,6 +97,7 @@ func (l *Log) write(records []byte, config *LogConfig, now time.Time) error {
 		if err := active.append(l.handles, records[:n], config.IndexIntervalBytes); err != nil {
 			return err
 		}
+		l.ends.write(l, end)
 		l.env.At("log.append.written")
 		for b := range recordbatch.All(records[:n]) {
 			if err := l.track(b, active, true, now.UnixMilli()); err != nil {

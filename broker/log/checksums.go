@@ -186,6 +186,7 @@ func (w *checksumsWriter) close() {
 // set if the truncation removes synced records or moves the log start. Without this call, a crash during the truncation
 // would look like damage. [Log.reloadProducers] ends the truncation.
 func (l *Log) beforeCut(needed bool) error {
+	l.ends.lower(l)
 	l.active().seal = nil
 	if l.cutting = needed || len(l.damage.known.get()) > 0; !l.cutting {
 		return nil

@@ -212,6 +212,9 @@ func (m *Manager) reserve(r Replica) (o *opening, wasOpen bool, err error) {
 		m.mu.Unlock()
 		// Data that could not be written does not matter any more.
 		_ = old.log.close(false)
+		old.log.mu.Lock()
+		m.ends.forget(old.log)
+		old.log.mu.Unlock()
 		return o, true, nil
 	}
 }

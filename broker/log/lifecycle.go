@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
+	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
 func sortLogs(logs []*Log) {
@@ -60,6 +61,7 @@ func (m *Manager) Start(incarnation image.UUID) (Stop, error) {
 		return Stop{}, storage("sync", dir, err)
 	}
 	m.env.At("log.start.marker-removed")
+	m.ends.start(f, m.path(writtenEndsFile), stop.Kind == metadatapb.StopKind_STOP_KIND_PROCESS_CRASH && !m.sums.began.Load().foreign)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.started, m.clean, m.stop, m.incarnations, m.inherited = true, marker, stop, next.Incarnations, inherited
@@ -169,6 +171,7 @@ func (m *Manager) Shutdown(epoch image.BrokerEpoch) error {
 	logs := m.Logs()
 	errs := make([]error, len(logs), len(logs)+1)
 	m.each(len(logs), func(i int) { errs[i] = logs[i].close(true) })
+	m.ends.close()
 	m.env.At("log.shutdown.flushed")
 	errs = append(errs, m.WriteCheckpoints())
 	for _, err := range errs {

@@ -41,8 +41,8 @@ type Recovered struct {
 	// Unsynced is set if all Lost records were above the recovery point, and the shutdown was not clean. This is normal
 	// after a power loss, because the checkpoint of the high watermarks can reach the disk before the records.
 	Unsynced bool
-	// Dropped is set if only the process has crashed, but CutBytes includes more than an incomplete last write. The kernel
-	// or the disk has then lost records.
+	// Dropped is set if only the process has crashed, but CutBytes includes more than an incomplete last write, or the log
+	// ends before its last append. The kernel or the disk has then lost records.
 	Dropped bool
 }
 

@@ -20,6 +20,7 @@ import (
 type Log struct {
 	env     *env.Env
 	handles *handles
+	ends    *writtenEnds
 	host    host
 	name    Name
 	topicID image.TopicID
@@ -43,6 +44,8 @@ type Log struct {
 	cuts int
 	// truncations counts the operations that removed records from the end of the log. Protected by mu.
 	truncations int
+	// endSlot is one more than the slot of the log in writtenEndsFile, or 0 without a slot. Protected by mu.
+	endSlot int
 	// keeping is set during a truncation that keeps the removed batches. Protected by mu.
 	keeping bool
 

@@ -77,6 +77,7 @@ type Manager struct {
 	scrubber scrubber
 	sums     directorySums
 	syncs    syncQueue
+	ends     writtenEnds
 }
 
 // opening is an entry of Manager.logs. One goroutine opens the log or renames its directory, and then closes the
@@ -206,7 +207,7 @@ func (m *Manager) openDir(r Replica, config LogConfig) (*Log, Recovered, error) 
 	if err != nil {
 		return nil, Recovered{}, err
 	}
-	l := &Log{env: m.env, handles: m.handles, host: m, name: r.Name, topicID: r.TopicID, dir: dir}
+	l := &Log{env: m.env, handles: m.handles, ends: &m.ends, host: m, name: r.Name, topicID: r.TopicID, dir: dir}
 	l.config.Store(&config)
 	l.offsets.grown = m.env.Now()
 	l.setSegments(nil)
@@ -225,6 +226,7 @@ func (m *Manager) openDir(r Replica, config LogConfig) (*Log, Recovered, error) 
 	if err != nil {
 		return nil, recovered, err
 	}
+	recovered.Dropped = m.ends.loaded(l) || recovered.Dropped
 	return l, recovered, nil
 }
 

@@ -35,7 +35,16 @@ var linesSeed = maphash.MakeSeed()
 func (m *Manager) lowerCompacted() error { return m.write(compactedOffsets, false) }
 
 // WriteHighWatermarks writes the high watermark checkpoint if its content has changed.
-func (m *Manager) WriteHighWatermarks() error { return m.write(highWatermarks, false) }
+// After the logs are loaded, it also removes other evidence that they were longer.
+func (m *Manager) WriteHighWatermarks() error {
+	m.mu.Lock()
+	loaded := m.loaded
+	m.mu.Unlock()
+	if loaded {
+		m.ends.settle()
+	}
+	return m.write(highWatermarks, false)
+}
 
 // WriteRecoveryPoints writes the recovery point checkpoint if its content has changed.
 func (m *Manager) WriteRecoveryPoints() error { return m.write(recoveryPoints, false) }

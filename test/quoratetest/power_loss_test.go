@@ -285,3 +285,20 @@ func TestDamagedEndDoesNotWin(t *testing.T) {
 		o.wantProblems()
 	})
 }
+
+// No checkpoint knows the last records, and the shorter file ends with a whole batch. The machine has not restarted.
+func TestEndThatIsMissingAfterAKillDoesNotWin(t *testing.T) {
+	inOutage(t, 3, 2, func(o *outage) {
+		first := o.Leader("orders", 0)
+		others := slices.DeleteFunc([]int{1, 2, 3}, func(id int) bool { return id == first })
+		o.Stop(others[1])
+		time.Sleep(12 * time.Second)
+		o.write(100, 120)
+		o.Kill(others[0])
+		o.Kill(first)
+		o.Corrupt(first, quoratetest.Record("orders", 0, 100), quoratetest.Shorten)
+		o.start(first, others[0], others[1])
+		o.wantEnds(120)
+		o.wantProblems()
+	}, quoratetest.Set("replica.high.watermark.checkpoint.interval.ms", "3600000"))
+}

@@ -46,8 +46,8 @@ func TestDamagedLeaderDoesNotLead(t *testing.T) {
 		t.Fatal("the broker lost no records below its high watermark, so the test proves nothing")
 	}
 	damaged, err := c.PartitionOf(t, "orders", 0)
-	if err != nil || damaged.Leader >= 0 || slices.Contains(slices.Concat(damaged.ISR, damaged.ELR, damaged.LastKnownELR), leader) {
-		t.Errorf("broker %d lost records: %+v %v, want no leader, and the broker neither in the ISR nor in an ELR", leader, damaged, err)
+	if err != nil || damaged.Leader >= 0 || slices.Contains(slices.Concat(damaged.ISR, damaged.ELR), leader) || !slices.Contains(damaged.LastKnownELR, leader) {
+		t.Errorf("broker %d lost records: %+v %v, want no leader, and the broker only in the last known ELR, as a candidate of a recovery", leader, damaged, err)
 	}
 	for _, id := range followers {
 		c.Restart(t, id)

@@ -78,7 +78,13 @@ func (ld *loader) readEvidence() error {
 			c.start = ld.retired
 		}
 	}
-	return ld.createMissing(reliable && (valid || !c.foreign && len(ld.epochs) > 0))
+	return ld.createMissing(reliable && (valid || !c.foreign && (len(ld.epochs) > 0 || ld.startsAtZero())))
+}
+
+// startsAtZero reports whether a log that was never synced still has its first log start. A new log start would have
+// written the checksums, and removed the indexes of the first segment.
+func (ld *loader) startsAtZero() bool {
+	return !ld.files[checksumsFile] && !ld.files[epochFile] && ld.files[filepath.Base(segmentPath(ld.l.dir, 0, kindTimeIndex))]
 }
 
 // outerBases returns the base offsets of the first and the last .log file, or noNext and 0.
@@ -128,7 +134,7 @@ func (ld *loader) createMissing(startKnown bool) error {
 		}
 	}
 	first = slices.Min(append(bases, first))
-	if start := max(ld.retired, ld.checkpoint.start); startKnown && start < min(first, ld.checkpoint.recovery) {
+	if start := max(ld.retired, ld.checkpoint.start); startKnown && start < first && (first != noNext || start < ld.checkpoint.recovery) {
 		bases = append(bases, start)
 	}
 	slices.Sort(bases)

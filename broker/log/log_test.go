@@ -197,7 +197,7 @@ func TestLeaderOfOldEpochMayNotAppend(t *testing.T) {
 	produce(t, l, 5, logtest.Batch{})
 }
 
-func TestAppendIsOneWriteAndNoSync(t *testing.T) {
+func TestAppendWritesTheBatchOnceAndDoesNotSync(t *testing.T) {
 	r := newRig(t)
 	r.start()
 	l := r.open(foo0)
@@ -207,7 +207,7 @@ func TestAppendIsOneWriteAndNoSync(t *testing.T) {
 	for range n {
 		produce(t, l, 1, logtest.Batch{Values: logtest.Records(1, 16<<10)})
 	}
-	if got := r.disk.Calls("write") - writes; got != n {
+	if got := r.disk.Calls("write") - writes; got != 2*n { // the batch, and the log end in .quorate_ends
 		t.Errorf("%d writes for %d appends", got, n)
 	}
 	if got := r.disk.Calls("sync") - syncs; got != 0 {

@@ -98,7 +98,7 @@ func NewManager(e *env.Env, logger *slog.Logger, config Config) (*Manager, error
 		env:     e,
 		logger:  logger,
 		config:  config,
-		handles: newHandles(e.FS, config.OpenFilesMax),
+		handles: newHandles(e.FS, max(1, config.OpenFilesMax-1)), // one file is writtenEndsFile
 		wake:    make(chan struct{}, 1),
 		logs:    make(map[Name]*opening),
 		renamed: make(map[string]*renamedDir),
@@ -183,6 +183,9 @@ func (m *Manager) open(r Replica, config LogConfig) (*Log, Recovered, error) {
 	close(o.done)
 	if o.err == nil {
 		o.log.announce()
+		if o.log.active().base > o.log.RecoveryPoint() { // the load has rolled a segment, or a crash has prevented its flush
+			m.flushSoon(o.log)
+		}
 	}
 	return o.log, recovered, o.err
 }

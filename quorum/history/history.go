@@ -8,6 +8,9 @@ import (
 	"github.com/quorate/quorate/fsm"
 )
 
+// syncDelay is the longest time for which written entries are not synced. The Raft log usually still contains them.
+const syncDelay = time.Second
+
 // History stores the applied metadata entries of one controller in files. [New] creates it. Entries are written while
 // Run runs.
 type History struct {
@@ -83,13 +86,19 @@ func (h *History) write(ctx context.Context) {
 	defer retention.Stop()
 	retry := time.NewTicker(h.cfg.RetryInterval)
 	defer retry.Stop()
+	var syncDue <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			h.drain()
 			return
 		case <-h.queue.wake:
-			h.drain()
+			if h.drain(); syncDue == nil {
+				syncDue = time.After(syncDelay)
+			}
+		case <-syncDue:
+			syncDue = nil
+			h.sync()
 		case <-retention.C:
 			if err := h.retain(); err != nil {
 				h.fail("nothing removed", err)
@@ -100,6 +109,19 @@ func (h *History) write(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// sync syncs the last segment. After a failure, the entries that the disk lacks become a gap at once, while the Raft log can
+// still fill it.
+func (h *History) sync() {
+	name, err := h.store.syncLast()
+	if err == nil {
+		return
+	}
+	if err := h.store.rescan(name, err); err != nil {
+		h.fail("not synced", err)
+	}
+	h.filler.wake()
 }
 
 func (h *History) retain() error {

@@ -253,3 +253,25 @@ func TestRetention(t *testing.T) {
 		}
 	})
 }
+
+// A snapshot removes entries from the Raft log. So they must not stay unsynced until their segment is full, and a failed
+// sync must be noticed while a source still has them.
+func TestLastSegmentIsSyncedSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, c, disk := newRig(t), newChain(t, 20), faultenv.NewDisk()
+		r.cfg.Env.FS, r.cfg.SegmentBytes, r.cfg.Sources = disk, 1<<20, c.source(10, 20)
+		r.run(func(h *History) {
+			r.offerAll(h, c.entries[:10]...)
+			<-time.After(2 * syncDelay)
+			r.offerAll(h, c.entries[10:]...)
+			synctest.Wait()
+			disk.FailWriteBack()
+			<-time.After(time.Minute)
+			disk.DropCache()
+			r.wants(h, c, "0-19")
+			if h.metrics.GapsFilled.Load() != 1 {
+				t.Errorf("%d gaps filled: %s", h.metrics.GapsFilled.Load(), r.log)
+			}
+		})
+	})
+}

@@ -164,7 +164,10 @@ func createSegment(fs env.FS, dir, name string, h header) (env.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := file.WriteAt(h.encode(), 0); err != nil {
+	if _, err = file.WriteAt(h.encode(), 0); err == nil {
+		err = fs.SyncDir(dir)
+	}
+	if err != nil {
 		return nil, errors.Join(err, file.Close(), fs.Remove(path))
 	}
 	return file, nil

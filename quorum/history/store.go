@@ -212,6 +212,16 @@ func (s *store) close() {
 	s.closeFile()
 }
 
+// syncLast syncs the last segment if it is open, and returns its name.
+func (s *store) syncLast() (name string, err error) {
+	s.wmu.Lock()
+	defer s.wmu.Unlock()
+	if s.file == nil {
+		return "", nil
+	}
+	return s.last().name, s.file.Sync()
+}
+
 // closeFile closes the current file. The caller holds wmu.
 func (s *store) closeFile() {
 	if s.file == nil {

@@ -72,6 +72,10 @@ type copies struct {
 	damagedBrokers map[int]bool
 	// gone contains the records whose last good copy a fault has destroyed. The value is true if damage has contributed.
 	gone map[record]bool
+	// unlinked contains, by topic, the lowest end of a log whose active segment was removed in the current round. Its broker
+	// continues to append to the open file. seen contains the records that have had a good copy since then.
+	unlinked map[string]int64
+	seen     map[record]bool
 }
 
 func newCopies(brokers int, files func(int) map[string][]byte) *copies {
@@ -83,6 +87,7 @@ func newCopies(brokers int, files func(int) map[string][]byte) *copies {
 // endRound is called when all replicas are whole again.
 func (c *copies) endRound() {
 	c.void, c.damaged, c.damagedBrokers = map[int]map[string]bool{}, map[record]bool{}, map[int]bool{}
+	c.unlinked, c.seen = map[string]int64{}, map[record]bool{}
 	for id := 1; id <= c.brokers; id++ {
 		c.void[id] = map[string]bool{}
 	}
@@ -124,12 +129,15 @@ func (c *copies) during(brokers []int, damages bool, fault func() error) error {
 		if before[id] != nil {
 			c.damagedBrokers[id] = c.damagedBrokers[id] || damages
 			c.voidBatches(id, before[id], files, !damages)
+			if damages {
+				c.noteUnlinked(before[id], files)
+			}
 		}
 		left[id] = c.good(id, files)
 	}
 	for id, records := range had {
 		for r := range records {
-			if !left[id][r] && c.damagedBrokers[id] {
+			if c.seen[r] = true; !left[id][r] && c.damagedBrokers[id] {
 				c.damaged[r] = true
 			}
 		}
@@ -161,6 +169,37 @@ func (c *copies) voidBatches(broker int, before, after map[string][]byte, dropsU
 			}
 			next = max(next, f.batch.NextOffset())
 		}
+	}
+}
+
+// noteUnlinked notes the topics whose last segment with records a fault has removed from the files of a broker.
+func (c *copies) noteUnlinked(before, after map[string][]byte) {
+	for _, topic := range ledgerTopics {
+		found, _ := findBatches(before, topic)
+		if len(found) == 0 {
+			continue
+		}
+		last := found[len(found)-1]
+		if _, exists := after[last.file]; exists {
+			continue
+		}
+		if end, ok := c.unlinked[topic]; !ok || last.batch.NextOffset() < end {
+			c.unlinked[topic] = last.batch.NextOffset()
+		}
+	}
+}
+
+// observe notes the records that have a good copy now. It must be called before each event that can make a broker truncate.
+func (c *copies) observe() {
+	for id := 1; id <= c.brokers && len(c.unlinked) > 0; id++ {
+		maps.Copy(c.seen, c.good(id, c.files(id)))
+	}
+}
+
+// acknowledged counts a record as destroyed by damage if it was appended only to removed files, and so never had a copy.
+func (c *copies) acknowledged(r record) {
+	if end, ok := c.unlinked[r.topic]; ok && r.offset >= end && !c.seen[r] {
+		c.gone[r] = true
 	}
 }
 

@@ -49,3 +49,25 @@ func TestWhichRecordsMayBeLost(t *testing.T) {
 		}
 	}
 }
+
+// Broker 1 appends to its removed segment. Only a record that no other broker has stored may be lost.
+func TestRecordsInARemovedSegment(t *testing.T) {
+	batch := func(offset int64) []byte {
+		b := recordbatch.Batch(logtest.Batch{Values: [][]byte{[]byte("value")}}.Bytes())
+		b.SetBaseOffset(offset)
+		return b
+	}
+	const name = syncedTopic + "-0/0.log"
+	disks := []map[string][]byte{{name: batch(0)}, {name: batch(0)}}
+	copies := newCopies(2, func(id int) map[string][]byte { return disks[id-1] })
+	_ = copies.during([]int{1}, true, func() error { disks[0] = map[string][]byte{}; return nil })
+	disks[1][name] = slices.Concat(batch(0), batch(1))
+	copies.observe()
+	disks[1][name] = nil // a wrong truncation
+	for offset, want := range []bool{false, false, true} {
+		r := record{syncedTopic, int64(offset), "value"}
+		if copies.acknowledged(r); copies.mayBeLost(r) != want {
+			t.Errorf("offset %d may be lost: %v", offset, !want)
+		}
+	}
+}

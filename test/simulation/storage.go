@@ -117,6 +117,7 @@ func (s *storage) Nodes(ctx context.Context) ([]chaos.Node, error) {
 // Inject implements chaos.Cluster. It counts the good copies around each fault that destroys data. The offset of a record
 // counts back from the newest acknowledged one, so that equal faults of a round damage the same record.
 func (s *storage) Inject(ctx context.Context, f chaos.Fault) error {
+	s.copies.observe()
 	var brokers []int
 	for id := 1; id <= s.plan.brokers(); id++ {
 		if f.Affects(id) {
@@ -162,6 +163,7 @@ func (s *storage) repair(ctx context.Context) error {
 	defer context.AfterFunc(ctx, s.cancel)()
 	awaitHealth := func(check func(context.Context) error) error {
 		return until(ctx, func() error {
+			s.copies.observe()
 			for _, step := range []func(context.Context) error{s.replaceRefusing, s.acceptLosses, check, s.healthy} {
 				if err := step(ctx); err != nil {
 					return err
@@ -207,6 +209,13 @@ func (s *storage) check(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readMax)
 	defer cancel()
 	s.lost = 0
+	for _, topic := range ledgerTopics {
+		acks := s.producers[topic].Acks()
+		s.copies.observe()
+		for _, a := range acks {
+			s.copies.acknowledged(record{topic, a.Offset, a.Value})
+		}
+	}
 	s.copies.endRound()
 	var err error
 	for _, topic := range ledgerTopics {

@@ -60,16 +60,14 @@ func (b *Broker) registration() (*controllerpb.RegisterBrokerRequest, error) {
 	return r, nil
 }
 
-// unwrittenLogs returns the logs whose topic id was removed by a crash of the machine. A topic id is synced only before
-// the first record is written. So these logs never had records, and they do not count as lost. Without such a crash,
-// something else has emptied the directory.
+// unwrittenLogs returns the logs whose topic id has not reached the disk. A topic id is synced only before the first record
+// is written. So these logs never had records, and they do not count as lost. Only a crash of the machine can remove the
+// whole file. Without such a crash, something else has emptied the directory.
 func unwrittenLogs(list []log.OnDisk, stop log.Stop) map[log.Name]bool {
-	if stop.Kind != metadatapb.StopKind_STOP_KIND_MACHINE_CRASH {
-		return nil
-	}
+	crashed := stop.Kind == metadatapb.StopKind_STOP_KIND_MACHINE_CRASH
 	names := make(map[log.Name]bool)
 	for _, d := range list {
-		if d.State == log.DirLive && d.Empty {
+		if d.State == log.DirLive && (d.Unwritten || crashed && d.Empty) {
 			names[d.Name] = true
 		}
 	}

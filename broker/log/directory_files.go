@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/quorate/quorate/fsm/image"
@@ -38,6 +39,17 @@ func writePartitionMetadata(f env.FS, dir string, id image.TopicID) error {
 		err = cerr
 	}
 	return storage("write", path, err)
+}
+
+// isUnwritten reports whether partitionMetadataFile has no other bytes than zeros, and no other file shows a record.
+// A leader stores its epoch also without records.
+func isUnwritten(f env.FS, dir string) bool {
+	entries, err := f.ReadDir(dir)
+	if err != nil || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != partitionMetadataFile && e.Name() != epochFile }) {
+		return false
+	}
+	data, err := env.ReadFile(f, filepath.Join(dir, partitionMetadataFile))
+	return err == nil && strings.Trim(string(data), "\x00") == ""
 }
 
 // readPartitionMetadata reads the topic id from the directory of a log. The id is zero if the file is missing or damaged.

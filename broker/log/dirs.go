@@ -21,6 +21,9 @@ type OnDisk struct {
 	// Empty is set by [Manager.Scan] if the directory has neither records nor a topic id. Such a directory remains if a
 	// process stops while it creates a log.
 	Empty bool
+	// Unwritten is set by [Manager.Scan] if there is no segment, and the file of the topic id exists without its content.
+	// This file is synced before the first record, so the log never had one.
+	Unwritten bool
 }
 
 // Scan reads the log directory and returns the directories of all logs, ordered by partition name. The result includes
@@ -50,7 +53,7 @@ func (m *Manager) Scan() ([]OnDisk, error) {
 			if err != nil {
 				return nil, err
 			}
-			d.Empty = !held
+			d.Empty, d.Unwritten = !held, isUnwritten(m.env.FS, m.path(d.Base))
 		}
 		list = append(list, d)
 		if state == DirLive {

@@ -302,3 +302,29 @@ func TestEndThatIsMissingAfterAKillDoesNotWin(t *testing.T) {
 		o.wantProblems()
 	}, quoratetest.Set("replica.high.watermark.checkpoint.interval.ms", "3600000"))
 }
+
+// The topic id of a log without records is not synced. It can be lost although the broker has noticed no fault.
+func TestEmptyLogWithoutItsTopicIDIsNotLost(t *testing.T) {
+	for name, fault := range map[string]func(o *outage){
+		"failed write-back": func(o *outage) {
+			o.must(o.Inject(o.t.Context(), chaos.Fault{Kind: chaos.WriteError, Node: "1"}))
+			o.must(o.Inject(o.t.Context(), chaos.Fault{Kind: chaos.Restart, Node: "1"}))
+		},
+		"power loss after a clean stop": func(o *outage) {
+			o.Stop(1)
+			o.PowerOff()
+			o.start(theController, 1)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inOutage(t, 1, 1, func(o *outage) {
+				o.CreateTopic("idle", 1)
+				time.Sleep(checkpointed)
+				fault(o)
+				time.Sleep(12 * time.Second)
+				o.wantProblems()
+				o.Produce("idle", "first")
+			})
+		})
+	}
+}

@@ -58,9 +58,10 @@ func recoveryPoint(files map[string][]byte, topic string) (offset int64) {
 
 // copies decides which records still have a good copy. It reads the disks itself, and does not use the brokers' checks.
 //
-// A good copy is a batch with a valid checksum, with two exceptions. The checksum does not include the offset and the leader
+// A good copy is a batch with a valid checksum, with three exceptions. The checksum does not include the offset and the leader
 // epoch, so a batch that a fault has changed is never good. And when unsynced data is lost, a log ends at its first hole:
-// nothing shows that the batches after the hole belong to it.
+// nothing shows that the batches after the hole belong to it. And a first attempt that a producer has repeated in a later
+// leader epoch is no copy of the acknowledged batch, even at the same offset: its replica must truncate it.
 type copies struct {
 	brokers int
 	files   func(broker int) map[string][]byte
@@ -115,6 +116,7 @@ func (c *copies) good(broker int, files map[string][]byte) map[record]bool {
 // during calls fault, which destroys data of these brokers, and records which records have lost their last good copy.
 // damages is false if the fault drops only unsynced data.
 func (c *copies) during(brokers []int, damages bool, fault func() error) error {
+	c.voidAttempts()
 	before, had := map[int]map[string][]byte{}, map[int]map[record]bool{}
 	for _, id := range brokers {
 		before[id] = c.files(id)
@@ -150,6 +152,36 @@ func (c *copies) during(brokers []int, damages bool, fault func() error) error {
 		}
 	}
 	return nil
+}
+
+// voidAttempts adds the batches whose first record another broker has at the same offset in a later leader epoch.
+func (c *copies) voidAttempts() {
+	type attempt struct {
+		broker int
+		batch  recordbatch.Batch
+	}
+	attempts, newest := map[record][]attempt{}, map[record]int32{}
+	for id := 1; id <= c.brokers; id++ {
+		files := c.files(id)
+		for _, topic := range ledgerTopics {
+			found, _ := findBatches(files, topic)
+			for _, f := range found {
+				r := recordbatch.NewReader(f.batch)
+				if !c.void[id][string(f.batch)] && r.Next() {
+					first := record{topic, r.Record.Offset, string(r.Record.Value)}
+					attempts[first], newest[first] = append(attempts[first], attempt{id, f.batch}), max(newest[first], f.batch.LeaderEpoch())
+				}
+				r.Close()
+			}
+		}
+	}
+	for first, list := range attempts {
+		for _, a := range list {
+			if a.batch.LeaderEpoch() < newest[first] {
+				c.void[a.broker][string(a.batch)] = true
+			}
+		}
+	}
 }
 
 // voidBatches adds the exceptions that a fault has caused in the files of a broker.

@@ -71,3 +71,20 @@ func TestRecordsInARemovedSegment(t *testing.T) {
 		}
 	}
 }
+
+// Broker 1 has a record in leader epoch 2, and loses it. Broker 2 has a copy only if its batch has the same epoch.
+func TestEarlierAttemptIsNoCopy(t *testing.T) {
+	files := func(epoch int32) map[string][]byte {
+		b := recordbatch.Batch(logtest.Batch{Values: [][]byte{[]byte("value")}}.Bytes())
+		b.SetLeaderEpoch(epoch)
+		return map[string][]byte{syncedTopic + "-0/0.log": b}
+	}
+	for epoch, want := range map[int32]bool{1: true, 2: false} {
+		disks := []map[string][]byte{files(2), files(epoch)}
+		copies := newCopies(2, func(id int) map[string][]byte { return disks[id-1] })
+		_ = copies.during([]int{1}, true, func() error { disks[0] = map[string][]byte{}; return nil })
+		if got := copies.mayBeLost(record{syncedTopic, 0, "value"}); got != want {
+			t.Errorf("with a batch of epoch %d on broker 2, the record may be lost: %v", epoch, got)
+		}
+	}
+}

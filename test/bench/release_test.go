@@ -19,11 +19,14 @@ func BenchmarkBesideRelease(b *testing.B) {
 		b.Skip("QUORATE_RELEASE_BIN is not set; `make bench` builds the previous release")
 	}
 	var produced, consumed Rounds
-	for b.Loop() {
-		in, out := produceAndConsume(b, cluster.Options{Set: []string{"log.scrub.interval.ms=1000"}})
-		releaseIn, releaseOut := produceAndConsume(b, cluster.Options{Binary: release})
-		produced.Add(in, releaseIn)
-		consumed.Add(out, releaseOut)
+	sides := [2]cluster.Options{{Set: []string{"log.scrub.interval.ms=1000"}}, {Binary: release}}
+	for round := 0; b.Loop(); round++ {
+		var in, out [2]float64
+		for _, side := range []int{round % 2, 1 - round%2} { // the disk may still be busy with the previous cluster
+			in[side], out[side] = produceAndConsume(b, sides[side])
+		}
+		produced.Add(in[0], in[1])
+		consumed.Add(out[0], out[1])
 	}
 	produced.Report(b)
 	consumed.ReportAs(b, "consume-")

@@ -49,7 +49,7 @@ func (s *store) open() error {
 	s.wmu.Lock()
 	defer s.wmu.Unlock()
 	files := s.cfg.Env.FS
-	if err := files.MkdirAll(s.cfg.Dir, 0o700); err != nil {
+	if err := env.MakeDir(files, s.cfg.Dir, 0o700); err != nil {
 		return err
 	}
 	floor, err := s.readFloor()

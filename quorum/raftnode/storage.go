@@ -92,5 +92,9 @@ func (boltStorage) OpenSnapshots(files env.FS, dir string, kept int, logger hclo
 	if err := files.MkdirAll(filepath.Join(dir, snapshotsDir), storeDirMode); err != nil {
 		return nil, err
 	}
+	// Neither library syncs dir. A power loss could remove the new directory, and the files of the stores beside it.
+	if err := files.SyncDir(dir); err != nil {
+		return nil, err
+	}
 	return raft.NewFileSnapshotStoreWithLogger(dir, kept, logger)
 }

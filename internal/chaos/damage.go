@@ -35,8 +35,9 @@ func (s Schedule) drawFiles(draw *rand.Rand, node string) string {
 	return files[1+draw.IntN(len(files)-1)]
 }
 
-// derivedFiles are the patterns of the files that a broker must be able to build again while it runs.
-var derivedFiles = []string{"*index", "*.snapshot", "leader-epoch-checkpoint", "*-offset-checkpoint"}
+// derivedFiles are the patterns of the files that a broker must be able to build again while it runs. They omit
+// metadata-offset-checkpoint: it is the only evidence that the controllers have lost metadata, so its damage stops a start.
+var derivedFiles = []string{"*index", "*.snapshot", "leader-epoch-checkpoint", "[^m]*-offset-checkpoint"}
 
 // drawCorruption returns damage of a record or of another file of a broker. The checksum of a batch does not include its
 // offset, so clients can be misled until the broker finds such damage. The damage of a record therefore leaves it alone.

@@ -3,6 +3,7 @@ package log_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"slices"
@@ -153,16 +154,55 @@ func TestRetentionAndTruncationRemoveDamage(t *testing.T) {
 	r, _ := filled(t, 5)
 	r.config.Log.RetentionAgeMax = time.Hour
 	l := r.whileStopped(func() { r.removeSegment(5); r.damage(faultenv.Shorten, 15, ".log", oneBatch)() })
-	if end, err := l.TruncateTo(18); end != 16 || err != nil {
+	if end, err := l.TruncateTo(18); end != 18 || err != nil {
 		t.Errorf("truncation inside the damage: %d, %v", end, err)
 	}
-	wantDamage(t, l, log.Span{Start: 5, End: 10})
+	wantDamage(t, l, log.Span{Start: 5, End: 10}, log.Span{Start: 16, End: 18})
 	r.clock.now = r.clock.now.Add(2 * time.Hour)
 	_, err := l.ApplyRetention()
 	r.must(err)
 	wantDamage(t, l)
-	wantOffsets(t, l, 16, 16, 16)
+	wantOffsets(t, l, 18, 18, 18)
 	wantDamage(t, r.whileKilled(l, func() {}))
+}
+
+// A follower that truncates to its leader must not lose the damaged offsets below. It would look whole, and could lead.
+func TestTruncationKeepsDamageBelowIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		how      faultenv.Damage
+		base, at int64
+		offset   int64
+		damaged  []log.Span
+	}{
+		"inside the last hole":     {faultenv.Shorten, 15, oneBatch, 18, []log.Span{{Start: 16, End: 18}}},
+		"inside an older hole":     {faultenv.Shorten, 5, oneBatch, 8, []log.Span{{Start: 6, End: 8}}},
+		"inside a missing segment": {faultenv.Remove, 5, 0, 7, []log.Span{{Start: 5, End: 7}}},
+		"directly after a hole":    {faultenv.FlipBit, 15, 2*oneBatch - 1, 17, []log.Span{{Start: 16, End: 17}}},
+		"at the start of a hole":   {faultenv.FlipBit, 15, 2*oneBatch - 1, 16, nil},
+	} {
+		for _, scrubbed := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, scrubbed %v", name, scrubbed), func(t *testing.T) {
+				r, _ := filled(t, 5)
+				_, twin := filled(t, 5)
+				l := r.whileStopped(r.damage(c.how, c.base, ".log", c.at))
+				if scrubbed {
+					scrub(t, l)
+				}
+				if end, err := l.TruncateTo(c.offset); end != c.offset || err != nil {
+					t.Fatalf("the log ends at %d, want %d: %v", end, c.offset, err)
+				}
+				l = r.whileKilled(l, func() {})
+				scrub(t, l)
+				if wantDamage(t, l, c.damaged...); l.LogEndOffset() != c.offset {
+					t.Fatalf("after a kill, the log ends at %d, want %d", l.LogEndOffset(), c.offset)
+				}
+				repairFrom(t, l, twin, 1<<20)
+				_, err := l.AppendAsFollower(readAll(t, twin, c.offset, 20), 4)
+				r.must(err)
+				wantSame(t, l, twin)
+			})
+		}
+	}
 }
 
 func TestTimestampLookupDoesNotPassDamage(t *testing.T) {

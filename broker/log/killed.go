@@ -1,7 +1,9 @@
 package log
 
 import (
+	"cmp"
 	"os"
+	"slices"
 
 	"github.com/quorate/quorate/broker/recordbatch"
 	"github.com/quorate/quorate/fsm/image"
@@ -15,7 +17,8 @@ const noEpoch image.LeaderEpoch = -1
 //
 // This is the recovery point, unless only the process has crashed. A kill tears only the last write, so the records after a
 // bad batch are real, and they may be the only copy. But the leader epochs of unsynced records are stored only in their
-// batches. So the log still ends at a hole whose epochs are unknown: replicas would compare wrong epochs.
+// batches, and the newest ones in writtenEndsFile. So the log still ends at a hole whose epochs are unknown: replicas would
+// compare wrong epochs.
 func (ld *loader) writtenEnd(s *segment, next, valid int64) (int64, error) {
 	synced, size := ld.checkpoint.recovery, s.size.Load()
 	if !ld.checkpoint.killed || valid == size && (next == noNext || ld.end == next) {
@@ -44,11 +47,36 @@ func (ld *loader) writtenEnd(s *segment, next, valid int64) (int64, error) {
 		}
 		assumed := max(earlier, epochAt(before, h.Start))
 		known := later != noEpoch && (earlier == later || assumed != noEpoch && assumed == h.epochIn(ld.headerAt(s.base, h.From)))
-		if h.End > synced && !known {
+		if h.End <= synced || known {
+			continue
+		}
+		starts, ok := ld.checkpoint.written.across(h.Span, earlier, later)
+		if !ok || later == noEpoch && next == noNext {
 			return max(synced, h.Start), nil
 		}
+		ld.inHoles = append(ld.inHoles, starts...)
 	}
 	return max(synced, d.end.Load()), nil
+}
+
+// across returns the entries that start in a span or at its end. ok is false if the history lacks a part of the span, or
+// contradicts the leader epochs of the batches before and after it. These may be noEpoch.
+func (h history) across(span Span, earlier, later image.LeaderEpoch) (starts []EpochEntry, ok bool) {
+	first, ok := h.at(span.Start)
+	if !ok || span.End > h.end || first < int32(earlier) || later != noEpoch && later != epochAt(h.entries, span.End) {
+		return nil, false
+	}
+	return slices.DeleteFunc(slices.Clone(h.entries), func(e EpochEntry) bool { return e.StartOffset < span.Start || e.StartOffset > span.End }), true
+}
+
+// withEpochs returns entries with the exact ones added. These replace the entries with the same leader epoch.
+func withEpochs(entries, exact []EpochEntry) []EpochEntry {
+	if len(exact) == 0 {
+		return entries
+	}
+	all := slices.Concat(exact, entries)
+	slices.SortStableFunc(all, func(a, b EpochEntry) int { return cmp.Compare(a.Epoch, b.Epoch) })
+	return extended(nil, all)
 }
 
 // epochIn returns the leader epoch in the header at the start of a hole, if the hole is exactly this batch. Otherwise it

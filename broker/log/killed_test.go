@@ -30,6 +30,9 @@ func TestDamageOfUnsyncedRecordsAfterAKill(t *testing.T) {
 		"end of an epoch":          {faultenv.FlipBit, 10, 2*oneBatch - 1, 0, false, 20, []log.Span{{Start: 11, End: 12}}, false},
 		"start of the log":         {faultenv.FlipBit, 0, oneBatch - 1, 0, false, 20, []log.Span{{Start: 0, End: 1}}, false},
 		"unknown epochs":           {faultenv.Shorten, 10, oneBatch, 0, false, 11, nil, true},
+		"across an epoch":          {faultenv.Shorten, 10, oneBatch, 0, false, 20, []log.Span{{Start: 11, End: 15}}, false},
+		"segment with an epoch":    {faultenv.Remove, 10, 0, 0, false, 20, []log.Span{{Start: 10, End: 15}}, false},
+		"shortened first segment":  {faultenv.Shorten, 0, 0, 0, false, 20, []log.Span{{Start: 0, End: 5}}, false},
 		"length beyond the file":   {faultenv.FlipBit, 15, oneBatch + 9, 20, false, 20, []log.Span{{Start: 16, End: 17}}, false},
 		"offset of the last write": {faultenv.FlipBit, 15, 4*oneBatch + 6, 20, false, 19, nil, true},
 		"power loss":               {faultenv.FlipBit, 15, 2*oneBatch - 1, 0, true, 16, nil, false},
@@ -43,7 +46,7 @@ func TestDamageOfUnsyncedRecordsAfterAKill(t *testing.T) {
 			fill(t, r.open(foo0), 4, 8)
 			r.open(foo0).RaiseHighWatermark(c.high)
 			r.must(r.WriteHighWatermarks())
-			if r.disk.Restart(); name == "torn last write" { // the end of an append is recorded only after its write
+			if r.disk.Restart(); name == "torn last write" || name == "unknown epochs" { // the end of an append is recorded only after its write
 				r.must(r.disk.Remove(dataDir + "/.quorate_ends"))
 			}
 			if r.damage(c.how, c.base, ".log", c.at)(); c.reboots {
@@ -79,8 +82,8 @@ func TestMissingFirstSegmentIsNoticed(t *testing.T) {
 		end                    int64
 		damaged                []log.Span
 	}{
-		"never synced":                 {false, false, 0, nil},
-		"rolled by a load":             {true, false, 0, nil},
+		"never synced":                 {false, false, 8, []log.Span{{Start: 0, End: 5}}},
+		"rolled by a load":             {true, false, 8, []log.Span{{Start: 0, End: 4}}},
 		"rolled by a load and flushed": {true, true, 8, []log.Span{{Start: 0, End: 4}}},
 	} {
 		t.Run(name, func(t *testing.T) {

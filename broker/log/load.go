@@ -17,9 +17,11 @@ type checkpointed struct {
 	foreign bool
 	// killed is set if only the last process has crashed. The kernel has then kept everything that it wrote.
 	killed bool
+	// written contains the newest leader epochs of a killed process, from writtenEndsFile.
+	written history
 }
 
-var notCheckpointed = checkpointed{-1, -1, -1, -1, true, false}
+var notCheckpointed = checkpointed{recovery: -1, start: -1, high: -1, compacted: -1, foreign: true}
 
 // Recovered describes what was found when a log was loaded.
 type Recovered struct {
@@ -82,6 +84,8 @@ type loader struct {
 	scannedFrom int64
 	// scanned are the leader epochs of the checked batches.
 	scanned []EpochEntry
+	// inHoles are the leader epochs that start in unsynced holes, or at their ends.
+	inHoles []EpochEntry
 }
 
 // Suffixes of temporary files. They remain if a process stops while it writes or replaces a file.
@@ -179,7 +183,7 @@ func (ld *loader) placeEpochs() error {
 		}
 		entries = extended(ld.sums.Epochs, scanned)
 	}
-	entries = slices.DeleteFunc(entries, func(e EpochEntry) bool { return e.StartOffset >= ld.end })
+	entries = slices.DeleteFunc(withEpochs(entries, ld.inHoles), func(e EpochEntry) bool { return e.StartOffset >= ld.end })
 	entries = cutFromStart(entries, ld.start())
 	l.epochs.entries, l.epochs.stored = entries, stored
 	confirmed := min(len(ld.sums.Epochs), len(entries))

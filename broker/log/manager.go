@@ -224,6 +224,7 @@ func (m *Manager) openDir(r Replica, config LogConfig) (*Log, Recovered, error) 
 	clean, checkpoint := true, notCheckpointed
 	if existed {
 		clean, checkpoint = m.inherit(r.Name)
+		checkpoint.written = m.ends.epochsOf(l)
 	}
 	recovered, err := l.load(clean, checkpoint)
 	if err != nil {

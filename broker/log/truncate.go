@@ -6,7 +6,8 @@ import (
 
 // TruncateTo removes all records from an offset on and returns the new log end, which is the end of the last remaining
 // batch. If the offset is inside a batch or in a gap between batches, the log ends before the offset. If the offset is
-// below the log start, the log becomes empty and starts at the offset.
+// below the log start, the log becomes empty and starts at the offset. With LogConfig.KeepDamagedEnd, damaged offsets
+// below it stay in the log.
 //
 // Leader epochs that start at or after the offset are removed, even if no record is removed. If the high watermark is
 // above the new log end, it is lowered to the log end. The remaining records can be read during the truncation.
@@ -58,6 +59,9 @@ func (l *Log) cut(offset int64) (int64, error) {
 	if err := l.checkBeforeCut(offset); err != nil {
 		return 0, err
 	}
+	if err := l.keepHoleBefore(offset); err != nil {
+		return 0, err
+	}
 	list := *l.segments.Load()
 	at := max(0, segmentAt(list, offset))
 	s := list[at]
@@ -91,6 +95,34 @@ func (l *Log) cut(offset int64) (int64, error) {
 		}
 	}
 	return end, l.reloadProducers(end, noNext)
+}
+
+// keepHoleBefore starts a segment where a truncation at an offset must end, if a hole is directly before this place.
+// Otherwise the log would end at the last good batch. It would look whole but lack committed records, and as the leader
+// it would make the other replicas remove them.
+func (l *Log) keepHoleBefore(offset int64) error {
+	for l.config.Load().KeepDamagedEnd && len(l.Damaged()) > 0 {
+		list := *l.segments.Load()
+		end, _, err := list[max(0, segmentAt(list, offset))].endBefore(l.handles, offset)
+		if err != nil {
+			return err
+		}
+		s, h, ok := l.holeIn(Span{end, offset})
+		if !ok {
+			break
+		}
+		if s == l.active() || h.To < s.size.Load() {
+			err = l.isolate(s)
+		} else if offset < h.End {
+			_, err = l.divide(s, offset)
+		} else {
+			break
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // restartAt removes all records. The empty log then starts at the given offset.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/quorate/quorate/fsm/image"
@@ -14,15 +15,20 @@ import (
 // synced. So it is exact after a crash of only the process, and means nothing after any other stop.
 //
 // Without it, a segment that was removed or shortened since the last checkpoint would look like a complete log. Its broker
-// would stay eligible, and the other replicas would truncate acknowledged records.
+// would stay eligible, and the other replicas would truncate acknowledged records. The file also has the leader epochs
+// of unsynced batches that are damaged.
 const writtenEndsFile = ".quorate_ends"
 
-// A slot of writtenEndsFile contains the topic id, the partition, the end offset, and a CRC of them.
+// A slot of writtenEndsFile contains the topic id, the partition, the end offset, the newest leader epochs, and a CRC of
+// them. An epoch is stored with 1 added, and is followed by its start offset. Unused places contain zeros.
 const (
 	atSlotPartition = 16
 	atSlotEnd       = 20
-	atSlotCRC       = 28
-	slotBytes       = 32
+	atSlotEpochs    = 28
+	slotEpochsMax   = 8
+	slotEpochBytes  = 12
+	atSlotCRC       = atSlotEpochs + slotEpochsMax*slotEpochBytes
+	slotBytes       = atSlotCRC + 4
 )
 
 // writtenEnds manages writtenEndsFile. Its errors are ignored: a missing or low end only removes this check, and a high one
@@ -45,7 +51,7 @@ type writtenEnds struct {
 
 type inheritedEnd struct {
 	slot int
-	end  int64
+	history
 }
 
 // start reads the ends of the previous process if they are exact. Otherwise it removes them.
@@ -64,8 +70,21 @@ func (w *writtenEnds) start(files env.FS, path string, exact bool) {
 			w.free = append(w.free, w.slots)
 			continue
 		}
-		w.inherited[id] = inheritedEnd{w.slots, int64(binary.BigEndian.Uint64(data[atSlotEnd:]))}
+		h := history{end: int64(binary.BigEndian.Uint64(data[atSlotEnd:]))}
+		for p := range slices.Chunk(data[atSlotEpochs:atSlotCRC], slotEpochBytes) {
+			if epoch := image.LeaderEpoch(binary.BigEndian.Uint32(p) - 1); epoch >= 0 {
+				h.entries = append(h.entries, EpochEntry{epoch, int64(binary.BigEndian.Uint64(p[4:]))})
+			}
+		}
+		w.inherited[id] = inheritedEnd{w.slots, h}
 	}
+}
+
+// epochsOf returns the newest leader epochs that the previous process has written to a log that is not loaded yet.
+func (w *writtenEnds) epochsOf(l *Log) history {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.inherited[image.PartitionID{Topic: l.topicID, Partition: l.name.Partition}].history
 }
 
 // loaded gives a log its slot of the previous process, and reports whether the log has lost records that were written.
@@ -121,6 +140,12 @@ func (w *writtenEnds) write(l *Log, end int64) {
 	copy(slot, l.topicID[:])
 	binary.BigEndian.PutUint32(slot[atSlotPartition:], uint32(l.name.Partition))
 	binary.BigEndian.PutUint64(slot[atSlotEnd:], uint64(end))
+	epochs := l.epochs.history().entries
+	for i, e := range epochs[max(0, len(epochs)-slotEpochsMax):] {
+		p := slot[atSlotEpochs+i*slotEpochBytes:]
+		binary.BigEndian.PutUint32(p, uint32(e.Epoch)+1)
+		binary.BigEndian.PutUint64(p[4:], uint64(e.StartOffset))
+	}
 	binary.BigEndian.PutUint32(slot[atSlotCRC:], crc32.Checksum(slot[:atSlotCRC], castagnoli))
 	w.put(l.endSlot-1, slot)
 }

@@ -7,8 +7,14 @@ import (
 	"syscall"
 	"time"
 
+	"google.golang.org/grpc/experimental"
+
+	"github.com/quorate/quorate/internal/bufferpool"
 	"github.com/quorate/quorate/internal/env"
 )
+
+// The pool belongs to the whole process, so only the program sets it, and no library.
+func init() { experimental.SetDefaultBufferPool(new(bufferpool.Pool)) }
 
 func main() { os.Exit(mainExit()) }
 

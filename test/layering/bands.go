@@ -75,6 +75,7 @@ var bands = []band{
 	{"internal/settings", 2, both},
 	{"internal/panics", 4, both},
 	{"internal/loglimit", 3, both},
+	{"internal/bufferpool", 0, both},
 	{"internal/diskreserve", 3, both},
 	{"internal/chaos", 45, both},
 	{"internal/chaos/invariant", 12, both},

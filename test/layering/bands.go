@@ -55,7 +55,8 @@ var bands = []band{
 	{"broker/", 40, brokers},
 	{"fsm", 35, quorum},
 	{"alterpartition", 35, brokers},
-	{"broker/recordbatch", 20, brokers},
+	{"broker/recordbatch", 20, both},
+	{"internal/kraft", 25, both},
 	{"internal/security/gate", 32, both},
 	{"internal/client", 30, both},
 	{"internal/reader", 31, both},
@@ -127,7 +128,7 @@ var homes = map[string][]string{
 // purePackages must not read the clock, start goroutines, or use files and sockets. Their results depend only on their
 // arguments.
 var purePackages = []string{"fsm/record", "fsm/image", "quorum/controller", "broker/partition", "internal/settings", "internal/security/acl",
-	"broker/coordinator/machine", "broker/coordinator/group", "broker/coordinator/transaction", "broker/coordinator/assignor"}
+	"broker/coordinator/machine", "broker/coordinator/group", "broker/coordinator/transaction", "broker/coordinator/assignor", "internal/kraft"}
 
 // impureImports contains the packages that pure packages must not import.
 var impureImports = map[string]bool{

@@ -1,6 +1,7 @@
 package image
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -74,7 +75,14 @@ type Broker struct {
 	// StateSinceMs is the time at which the broker's current state began, in milliseconds since the Unix epoch. It
 	// comes from the active controller's clock.
 	StateSinceMs int64
+	// Pool is the pool whose topics can have replicas on the broker. It is empty for the default pool (see [Pool]).
+	Pool string
+	// ProbeListener names the listener of [Broker.ProbeAddress]. Empty means GRPC.
+	ProbeListener string
 }
+
+// ProbeAddress returns the address that refuses connections when the broker's process has ended, or "" if there is none.
+func (b Broker) ProbeAddress() string { return b.Address(cmp.Or(b.ProbeListener, "GRPC")) }
 
 // IsActive reports whether the broker may lead and join an ISR: it is neither fenced nor in controlled shutdown
 // (KIP-841).

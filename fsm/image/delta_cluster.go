@@ -44,6 +44,7 @@ func (d *Delta) brokerOf(r *metadatapb.RegisterBroker) (*Broker, error) {
 		Fenced: r.Fenced, InControlledShutdown: r.InControlledShutdown,
 		ControlledShutdownOffset: NoOffset, StopKind: r.StopKind, PreviousEpoch: NoBrokerEpoch,
 		LostReplicas: r.LostReplicas, StateSinceMs: r.StateSinceMs, ForeignLogs: r.ForeignLogs,
+		Pool: r.Pool, ProbeListener: r.ProbeListener,
 	}
 	if b.RegistrationOffset == 0 && !d.snapshot {
 		b.RegistrationOffset = d.offset

@@ -18,6 +18,9 @@ func (d *Delta) addTopic(r *metadatapb.Topic) error {
 	}
 	name := r.Name
 	e := &topicEntry{gen: d.gen, id: id, name: name, ordinal: d.topicOrdinals.alloc(d.gen)}
+	if r.Pool != "" {
+		e.pool = new(r.Pool)
+	}
 	if !d.topicByName.add(d.gen, name, e.ordinal) {
 		return fmt.Errorf("Topic %q: the name is already used", name)
 	}

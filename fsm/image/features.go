@@ -31,7 +31,7 @@ const (
 const SecurityMetadataVersion = 2
 
 // DurabilityMetadataVersion is the level of metadata.version that adds the recovery after a power loss, the records of
-// damaged and lost offsets, and the flush settings.
+// damaged and lost offsets, the flush settings, pools, and the topic configs of applications.
 const DurabilityMetadataVersion = 3
 
 // SupportedFeatures returns the feature levels that this release supports, ordered by name. Every node sends them when
@@ -79,4 +79,11 @@ func checkFeature(r *metadatapb.FeatureLevel) error {
 			r.Name, r.Level, supported.Min, supported.Max)
 	}
 	return nil
+}
+
+// Ignores reports whether the level of a feature does not concern the broker. Outside the default pool, a broker needs only
+// metadata.version, eligible.leader.replicas.version, and the features that it declares.
+func (b Broker) Ignores(feature string) bool {
+	return b.Pool != "" && feature != FeatureMetadataVersion && feature != FeatureEligibleLeaderReplicas &&
+		!slices.ContainsFunc(b.Features, func(f FeatureRange) bool { return f.Name == feature })
 }

@@ -111,7 +111,13 @@ func hashSpilled(topic TopicID, partition int32, p *Partition) uint64 {
 	return h.flag(p.Recovering).sum()
 }
 
-func hashTopic(e *topicEntry) uint64 { return hash(kindTopic).uuid(e.id).text(e.name).sum() }
+func hashTopic(e *topicEntry) uint64 {
+	h := hash(kindTopic).uuid(e.id).text(e.name)
+	if e.pool != nil {
+		h = h.text(*e.pool)
+	}
+	return h.sum()
+}
 
 func hashConfig(k configKey, v string) uint64 {
 	return hash(kindConfig).word(uint64(k.resourceType)).text(k.resource).text(k.key).text(v).sum()
@@ -144,6 +150,9 @@ func hashBroker(b *Broker) uint64 {
 	h = h.word(uint64(b.StopKind)).word(uint64(b.PreviousEpoch)).word(uint64(b.LostReplicas))
 	if b.ForeignLogs {
 		h = h.flag(true)
+	}
+	if b.Pool != "" || b.ProbeListener != "" {
+		h = h.text(b.Pool).text(b.ProbeListener)
 	}
 	return h.word(uint64(b.StateSinceMs)).sum()
 }

@@ -119,7 +119,11 @@ func (g *generator) record(im *Image, offset MetadataOffset) *metadatapb.Record 
 		if _, taken := im.TopicByName(name); taken {
 			name = fmt.Sprintf("%s-%d", name, g.topics)
 		}
-		return recTopic(name, g.topics)
+		r := recTopic(name, g.topics)
+		if g.topics%3 == 0 {
+			r.GetTopic().Pool = "kv"
+		}
+		return r
 	case k < 7:
 		return g.partition(im)
 	case k < 8:
@@ -287,6 +291,7 @@ func (g *generator) cluster(im *Image, offset MetadataOffset) *metadatapb.Record
 		if rapid.Bool().Draw(g.t, "racked") {
 			r.Rack = ptr("r1")
 			r.PreviousBrokerEpoch = ptr(int64(3))
+			r.Pool, r.ProbeListener = "kv", "KAFKA"
 		}
 		return recBroker(r)
 	}

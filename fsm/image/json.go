@@ -203,7 +203,16 @@ func (j *jsonWriter) broker(b *Broker) {
 	if b.ForeignLogs {
 		j.text(`,"foreignLogs":true`)
 	}
+	j.unlessEmpty(`,"pool":`, b.Pool).unlessEmpty(`,"probeListener":`, b.ProbeListener)
 	j.node(b.Listeners, b.Features).text(`}`)
+}
+
+// unlessEmpty writes a field only if it has a value, so that older releases write the same bytes for the same image.
+func (j *jsonWriter) unlessEmpty(name, value string) *jsonWriter {
+	if value == "" {
+		return j
+	}
+	return j.text(name).string(value)
 }
 
 func (j *jsonWriter) node(listeners []Listener, features []FeatureRange) *jsonWriter {
@@ -223,7 +232,8 @@ func (j *jsonWriter) node(listeners []Listener, features []FeatureRange) *jsonWr
 }
 
 func (j *jsonWriter) topic(t Topic) {
-	j.text(`{"name":`).string(t.Name()).text(`,"topicId":`).string(t.ID().String()).text(`,"partitions":`).open('[')
+	j.text(`{"name":`).string(t.Name()).text(`,"topicId":`).string(t.ID().String()).unlessEmpty(`,"pool":`, t.Pool())
+	j.text(`,"partitions":`).open('[')
 	for i, p := range t.Partitions() {
 		j.item().text(`{"partition":`).int(int64(i)).text(`,"leader":`).int(int64(p.Leader))
 		j.text(`,"leaderEpoch":`).int(int64(p.LeaderEpoch)).text(`,"partitionEpoch":`).int(int64(p.PartitionEpoch))

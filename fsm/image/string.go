@@ -18,6 +18,10 @@ func (b Broker) String() string {
 	if b.ForeignLogs {
 		s.WriteString(" foreign-logs")
 	}
+	s.WriteString(poolText(b.Pool))
+	if b.ProbeListener != "" {
+		fmt.Fprintf(&s, " probe=%s", b.ProbeListener)
+	}
 	if b.Rack != nil {
 		fmt.Fprintf(&s, " rack=%s", *b.Rack)
 	}
@@ -25,6 +29,13 @@ func (b Broker) String() string {
 		fmt.Fprintf(&s, " %s=%s:%d", l.Name, l.Host, l.Port)
 	}
 	return s.String()
+}
+
+func poolText(pool string) string {
+	if pool == "" {
+		return ""
+	}
+	return " pool=" + pool
 }
 
 // String returns the pending deletion as one line in a fixed format.
@@ -73,7 +84,7 @@ func (im *Image) String() string {
 		fmt.Fprintf(&s, "removed controller %d directory=%v\n", c.ID, c.DirectoryID)
 	}
 	for t := range im.Topics() {
-		fmt.Fprintf(&s, "topic %s %v\n", t.Name(), t.ID())
+		fmt.Fprintf(&s, "topic %s %v%s\n", t.Name(), t.ID(), poolText(t.Pool()))
 		for i, p := range t.Partitions() {
 			fmt.Fprintf(&s, "  %d %v\n", i, p)
 		}

@@ -18,6 +18,8 @@ type topicEntry struct {
 	// count is the number of partitions.
 	count   int32
 	extents []extent
+	// pool is nil for the default pool. With a pointer, the entry fits into an allocation of 80 bytes.
+	pool *string
 }
 
 // extent is a range of n partitions with successive ordinals: partition first+i has the ordinal start+i.
@@ -70,6 +72,14 @@ func (t Topic) Name() string { return t.entry.name }
 
 // ID returns the topic's id.
 func (t Topic) ID() TopicID { return t.entry.id }
+
+// Pool returns the name of the pool whose brokers have the topic's replicas. It is empty for the default pool.
+func (t Topic) Pool() string {
+	if t.entry.pool == nil {
+		return ""
+	}
+	return *t.entry.pool
+}
 
 // Len returns the number of partitions, which are numbered from 0 to Len-1.
 func (t Topic) Len() int { return int(t.entry.count) }

@@ -49,7 +49,7 @@ func (im *Image) clusterRecords(yield func(*metadatapb.Record) bool) bool {
 
 func (im *Image) topicRecords(yield func(*metadatapb.Record) bool) bool {
 	for t := range im.Topics() {
-		r := &metadatapb.Topic{Name: t.Name(), TopicId: t.entry.id.Bytes()}
+		r := &metadatapb.Topic{Name: t.Name(), TopicId: t.entry.id.Bytes(), Pool: t.Pool()}
 		if !yield(&metadatapb.Record{Kind: &metadatapb.Record_Topic{Topic: r}}) {
 			return false
 		}
@@ -126,7 +126,7 @@ func (im *Image) encodedTopics(encoded func(*metadatapb.Record) bool, yield func
 	m := new(metadatapb.Partition)
 	var leader int32
 	for t := range im.Topics() {
-		r := &metadatapb.Topic{Name: t.Name(), TopicId: t.entry.id.Bytes()}
+		r := &metadatapb.Topic{Name: t.Name(), TopicId: t.entry.id.Bytes(), Pool: t.Pool()}
 		if !encoded(&metadatapb.Record{Kind: &metadatapb.Record_Topic{Topic: r}}) {
 			return false
 		}
@@ -188,7 +188,7 @@ func (b *Broker) Record() *metadatapb.RegisterBroker {
 		DirectoryId: b.DirectoryID.Bytes(), Listeners: listenerRecords(b.Listeners), Features: featureRecords(b.Features),
 		Fenced: b.Fenced, InControlledShutdown: b.InControlledShutdown, StopKind: b.StopKind,
 		LostReplicas: b.LostReplicas, RegistrationOffset: int64(b.RegistrationOffset), StateSinceMs: b.StateSinceMs,
-		ForeignLogs: b.ForeignLogs,
+		ForeignLogs: b.ForeignLogs, Pool: b.Pool, ProbeListener: b.ProbeListener,
 	}
 	if b.Rack != nil {
 		rack := *b.Rack

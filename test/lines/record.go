@@ -17,7 +17,8 @@ func Record(im *image.Image, r *metadatapb.Record) string {
 		b := k.RegisterBroker
 		return fmt.Sprintf("RegisterBroker %d incarnation=%s directory=%s epoch=%d%s%s stop=%s lost=%d%s", b.BrokerId,
 			ID(b.IncarnationId), ID(b.DirectoryId), b.BrokerEpoch, flag(" fenced", b.Fenced),
-			flag(" shutting-down", b.InControlledShutdown), Stop(b.StopKind), b.LostReplicas, rackOf(b.Rack)+flag(" foreign-logs", b.ForeignLogs))
+			flag(" shutting-down", b.InControlledShutdown), Stop(b.StopKind), b.LostReplicas, rackOf(b.Rack)+flag(" foreign-logs", b.ForeignLogs)+
+				flag(" pool="+b.Pool, b.Pool != "")+flag(" probe="+b.ProbeListener, b.ProbeListener != ""))
 	case *metadatapb.Record_BrokerRegistrationChange:
 		c := k.BrokerRegistrationChange
 		what := flag(" fenced", c.GetFenced()) + flag(" unfenced", c.Fenced != nil && !c.GetFenced()) +
@@ -31,7 +32,7 @@ func Record(im *image.Image, r *metadatapb.Record) string {
 	case *metadatapb.Record_RemovedController:
 		return fmt.Sprintf("RemovedController %d directory=%s", k.RemovedController.ControllerId, ID(k.RemovedController.DirectoryId))
 	case *metadatapb.Record_Topic:
-		return fmt.Sprintf("Topic %s id=%s", k.Topic.Name, ID(k.Topic.TopicId))
+		return fmt.Sprintf("Topic %s id=%s%s", k.Topic.Name, ID(k.Topic.TopicId), flag(" pool="+k.Topic.Pool, k.Topic.Pool != ""))
 	case *metadatapb.Record_Partition:
 		p := k.Partition
 		return fmt.Sprintf("Partition %s-%d replicas=%s isr=%s leader=%s", topic(im, p.TopicId), p.Partition,

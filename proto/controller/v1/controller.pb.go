@@ -210,6 +210,12 @@ type RegisterBrokerRequest struct {
 	// Set in a further registration of an incarnation: loading the logs showed that unsynced records are lost, although
 	// stop_kind did not. All replicas leave the ISR and the ELR, as after a crash of the machine.
 	UnsyncedLost bool `protobuf:"varint,13,opt,name=unsynced_lost,json=unsyncedLost,proto3" json:"unsynced_lost,omitempty"`
+	// Pool of the broker. Empty: the default pool, whose brokers serve Kafka clients. A broker of another pool must declare
+	// metadata.version from level 3 on, because controllers of older releases ignore this field.
+	Pool string `protobuf:"bytes,14,opt,name=pool,proto3" json:"pool,omitempty"`
+	// Name of a listener that accepts TCP connections as long as the process runs. If it refuses them, the active controller
+	// fences the broker before its session ends. Empty: GRPC. Ignored below level 3 of metadata.version.
+	ProbeListener string `protobuf:"bytes,15,opt,name=probe_listener,json=probeListener,proto3" json:"probe_listener,omitempty"`
 	// Lineage of judged_offset.
 	Lineage       int32 `protobuf:"varint,20,opt,name=lineage,proto3" json:"lineage,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -335,6 +341,20 @@ func (x *RegisterBrokerRequest) GetUnsyncedLost() bool {
 		return x.UnsyncedLost
 	}
 	return false
+}
+
+func (x *RegisterBrokerRequest) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *RegisterBrokerRequest) GetProbeListener() string {
+	if x != nil {
+		return x.ProbeListener
+	}
+	return ""
 }
 
 func (x *RegisterBrokerRequest) GetLineage() int32 {
@@ -1425,7 +1445,9 @@ type CreatableTopic struct {
 	Assignments       []*ReplicaAssignment `protobuf:"bytes,4,rep,name=assignments,proto3" json:"assignments,omitempty"`
 	Configs           []*ConfigEntry       `protobuf:"bytes,5,rep,name=configs,proto3" json:"configs,omitempty"`
 	// Chosen by the sender, so that a retry is recognized and gets the same response. Absent: chosen by the controller.
-	TopicId       []byte `protobuf:"bytes,6,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	TopicId []byte `protobuf:"bytes,6,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// Pool whose brokers get the replicas. Empty: the default pool.
+	Pool          string `protobuf:"bytes,7,opt,name=pool,proto3" json:"pool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1500,6 +1522,13 @@ func (x *CreatableTopic) GetTopicId() []byte {
 		return x.TopicId
 	}
 	return nil
+}
+
+func (x *CreatableTopic) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
 }
 
 type ReplicaAssignment struct {
@@ -1684,8 +1713,10 @@ type CreatableTopicResult struct {
 	Partitions        int32                  `protobuf:"varint,4,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	ReplicationFactor int32                  `protobuf:"varint,5,opt,name=replication_factor,json=replicationFactor,proto3" json:"replication_factor,omitempty"`
 	Configs           []*ConfigEntry         `protobuf:"bytes,6,rep,name=configs,proto3" json:"configs,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Controllers of releases without pools return none, and use the default pool. A request with validate_only detects this.
+	Pool          string `protobuf:"bytes,7,opt,name=pool,proto3" json:"pool,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreatableTopicResult) Reset() {
@@ -1760,13 +1791,22 @@ func (x *CreatableTopicResult) GetConfigs() []*ConfigEntry {
 	return nil
 }
 
+func (x *CreatableTopicResult) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
 type DeleteTopicsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Topics        []*DeletableTopic      `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
-	ValidateOnly  bool                   `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	RequestId     string                 `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Topics       []*DeletableTopic      `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	ValidateOnly bool                   `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	RequestId    string                 `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Topics of other pools count as unknown. Set for the requests of Kafka clients.
+	DefaultPoolOnly bool `protobuf:"varint,10,opt,name=default_pool_only,json=defaultPoolOnly,proto3" json:"default_pool_only,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *DeleteTopicsRequest) Reset() {
@@ -1818,6 +1858,13 @@ func (x *DeleteTopicsRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *DeleteTopicsRequest) GetDefaultPoolOnly() bool {
+	if x != nil {
+		return x.DefaultPoolOnly
+	}
+	return false
 }
 
 // DeletableTopic identifies a topic by name or by id, but not by both.
@@ -2003,12 +2050,14 @@ func (x *DeletableTopicResult) GetError() *Error {
 
 // CreatePartitionsRequest adds partitions to existing topics.
 type CreatePartitionsRequest struct {
-	state         protoimpl.MessageState   `protogen:"open.v1"`
-	Topics        []*CreatePartitionsTopic `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
-	ValidateOnly  bool                     `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	RequestId     string                   `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state        protoimpl.MessageState   `protogen:"open.v1"`
+	Topics       []*CreatePartitionsTopic `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	ValidateOnly bool                     `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	RequestId    string                   `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Topics of other pools count as unknown. Set for the requests of Kafka clients.
+	DefaultPoolOnly bool `protobuf:"varint,10,opt,name=default_pool_only,json=defaultPoolOnly,proto3" json:"default_pool_only,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CreatePartitionsRequest) Reset() {
@@ -2060,6 +2109,13 @@ func (x *CreatePartitionsRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *CreatePartitionsRequest) GetDefaultPoolOnly() bool {
+	if x != nil {
+		return x.DefaultPoolOnly
+	}
+	return false
 }
 
 type CreatePartitionsTopic struct {
@@ -2246,12 +2302,14 @@ func (x *CreatePartitionsTopicResult) GetError() *Error {
 
 // AlterConfigsRequest changes dynamic configurations.
 type AlterConfigsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Resources     []*AlterableResource   `protobuf:"bytes,1,rep,name=resources,proto3" json:"resources,omitempty"`
-	ValidateOnly  bool                   `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	RequestId     string                 `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Resources    []*AlterableResource   `protobuf:"bytes,1,rep,name=resources,proto3" json:"resources,omitempty"`
+	ValidateOnly bool                   `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	RequestId    string                 `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Topics and brokers of other pools count as unknown. Set for the requests of Kafka clients.
+	DefaultPoolOnly bool `protobuf:"varint,10,opt,name=default_pool_only,json=defaultPoolOnly,proto3" json:"default_pool_only,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AlterConfigsRequest) Reset() {
@@ -2303,6 +2361,13 @@ func (x *AlterConfigsRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *AlterConfigsRequest) GetDefaultPoolOnly() bool {
+	if x != nil {
+		return x.DefaultPoolOnly
+	}
+	return false
 }
 
 // AlterableResource is a topic (by name), a broker (by decimal id), or all brokers (empty name).
@@ -2576,8 +2641,10 @@ type ElectLeadersRequest struct {
 	AllPartitions bool   `protobuf:"varint,3,opt,name=all_partitions,json=allPartitions,proto3" json:"all_partitions,omitempty"`
 	ValidateOnly  bool   `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
 	RequestId     string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Topics of other pools count as unknown. Set for the requests of Kafka clients.
+	DefaultPoolOnly bool `protobuf:"varint,10,opt,name=default_pool_only,json=defaultPoolOnly,proto3" json:"default_pool_only,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ElectLeadersRequest) Reset() {
@@ -2643,6 +2710,13 @@ func (x *ElectLeadersRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *ElectLeadersRequest) GetDefaultPoolOnly() bool {
+	if x != nil {
+		return x.DefaultPoolOnly
+	}
+	return false
 }
 
 type ElectablePartition struct {
@@ -2861,8 +2935,10 @@ type AlterPartitionReassignmentsRequest struct {
 	RequestId    string                   `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Refuse a target with a different number of replicas (KIP-860).
 	KeepReplicationFactor bool `protobuf:"varint,4,opt,name=keep_replication_factor,json=keepReplicationFactor,proto3" json:"keep_replication_factor,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// Topics of other pools count as unknown. Set for the requests of Kafka clients.
+	DefaultPoolOnly bool `protobuf:"varint,10,opt,name=default_pool_only,json=defaultPoolOnly,proto3" json:"default_pool_only,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AlterPartitionReassignmentsRequest) Reset() {
@@ -2919,6 +2995,13 @@ func (x *AlterPartitionReassignmentsRequest) GetRequestId() string {
 func (x *AlterPartitionReassignmentsRequest) GetKeepReplicationFactor() bool {
 	if x != nil {
 		return x.KeepReplicationFactor
+	}
+	return false
+}
+
+func (x *AlterPartitionReassignmentsRequest) GetDefaultPoolOnly() bool {
+	if x != nil {
+		return x.DefaultPoolOnly
 	}
 	return false
 }
@@ -3115,12 +3198,14 @@ func (x *ReassignmentResult) GetError() *Error {
 
 // UnregisterBrokerRequest removes the registration of a broker. Replica lists do not change.
 type UnregisterBrokerRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	BrokerId      int32                  `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
-	ValidateOnly  bool                   `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	RequestId     string                 `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	BrokerId     int32                  `protobuf:"varint,1,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
+	ValidateOnly bool                   `protobuf:"varint,2,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
+	RequestId    string                 `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Brokers of other pools count as unknown. Set for the requests of Kafka clients.
+	DefaultPoolOnly bool `protobuf:"varint,10,opt,name=default_pool_only,json=defaultPoolOnly,proto3" json:"default_pool_only,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *UnregisterBrokerRequest) Reset() {
@@ -3172,6 +3257,13 @@ func (x *UnregisterBrokerRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *UnregisterBrokerRequest) GetDefaultPoolOnly() bool {
+	if x != nil {
+		return x.DefaultPoolOnly
+	}
+	return false
 }
 
 type UnregisterBrokerResponse struct {
@@ -3671,7 +3763,7 @@ var File_controller_v1_controller_proto protoreflect.FileDescriptor
 
 const file_controller_v1_controller_proto_rawDesc = "" +
 	"\n" +
-	"\x1econtroller/v1/controller.proto\x12\x15quorate.controller.v1\x1a\x1acontroller/v1/damage.proto\x1a\x1econtroller/v1/error_code.proto\x1a\x1acontroller/v1/quorum.proto\x1a\x1ccontroller/v1/recovery.proto\x1a\x1ccontroller/v1/security.proto\x1a\x18metadata/v1/record.proto\"\xa0\x05\n" +
+	"\x1econtroller/v1/controller.proto\x12\x15quorate.controller.v1\x1a\x1acontroller/v1/damage.proto\x1a\x1econtroller/v1/error_code.proto\x1a\x1acontroller/v1/quorum.proto\x1a\x1ccontroller/v1/recovery.proto\x1a\x1ccontroller/v1/security.proto\x1a\x18metadata/v1/record.proto\"\xdb\x05\n" +
 	"\x15RegisterBrokerRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -3687,7 +3779,9 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	" \x03(\v2\".quorate.controller.v1.LostReplicaR\flostReplicas\x12#\n" +
 	"\rjudged_offset\x18\v \x01(\x03R\fjudgedOffset\x12'\n" +
 	"\x0fbefore_shutdown\x18\f \x01(\bR\x0ebeforeShutdown\x12#\n" +
-	"\runsynced_lost\x18\r \x01(\bR\funsyncedLost\x12\x18\n" +
+	"\runsynced_lost\x18\r \x01(\bR\funsyncedLost\x12\x12\n" +
+	"\x04pool\x18\x0e \x01(\tR\x04pool\x12%\n" +
+	"\x0eprobe_listener\x18\x0f \x01(\tR\rprobeListener\x12\x18\n" +
 	"\alineage\x18\x14 \x01(\x05R\alineageB\a\n" +
 	"\x05_rackB\x18\n" +
 	"\x16_previous_broker_epoch\"H\n" +
@@ -3774,7 +3868,7 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\x06topics\x18\x01 \x03(\v2%.quorate.controller.v1.CreatableTopicR\x06topics\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"\xc8\x02\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\"\xdc\x02\n" +
 	"\x0eCreatableTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12#\n" +
 	"\n" +
@@ -3783,7 +3877,8 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\x12replication_factor\x18\x03 \x01(\x05H\x01R\x11replicationFactor\x88\x01\x01\x12J\n" +
 	"\vassignments\x18\x04 \x03(\v2(.quorate.controller.v1.ReplicaAssignmentR\vassignments\x12<\n" +
 	"\aconfigs\x18\x05 \x03(\v2\".quorate.controller.v1.ConfigEntryR\aconfigs\x12\x19\n" +
-	"\btopic_id\x18\x06 \x01(\fR\atopicIdB\r\n" +
+	"\btopic_id\x18\x06 \x01(\fR\atopicId\x12\x12\n" +
+	"\x04pool\x18\a \x01(\tR\x04poolB\r\n" +
 	"\v_partitionsB\x15\n" +
 	"\x13_replication_factor\"P\n" +
 	"\x11ReplicaAssignment\x12\x1c\n" +
@@ -3798,7 +3893,7 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\x06topics\x18\x01 \x03(\v2+.quorate.controller.v1.CreatableTopicResultR\x06topics\x12'\n" +
 	"\x0fmetadata_offset\x18\x02 \x01(\x03R\x0emetadataOffset\x12)\n" +
 	"\x10unfenced_brokers\x18\x03 \x03(\x05R\x0funfencedBrokers\x125\n" +
-	"\arecords\x18\x04 \x03(\v2\x1b.quorate.metadata.v1.RecordR\arecords\"\x86\x02\n" +
+	"\arecords\x18\x04 \x03(\v2\x1b.quorate.metadata.v1.RecordR\arecords\"\x9a\x02\n" +
 	"\x14CreatableTopicResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x122\n" +
@@ -3807,12 +3902,15 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"partitions\x18\x04 \x01(\x05R\n" +
 	"partitions\x12-\n" +
 	"\x12replication_factor\x18\x05 \x01(\x05R\x11replicationFactor\x12<\n" +
-	"\aconfigs\x18\x06 \x03(\v2\".quorate.controller.v1.ConfigEntryR\aconfigs\"\x98\x01\n" +
+	"\aconfigs\x18\x06 \x03(\v2\".quorate.controller.v1.ConfigEntryR\aconfigs\x12\x12\n" +
+	"\x04pool\x18\a \x01(\tR\x04pool\"\xc4\x01\n" +
 	"\x13DeleteTopicsRequest\x12=\n" +
 	"\x06topics\x18\x01 \x03(\v2%.quorate.controller.v1.DeletableTopicR\x06topics\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"M\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12*\n" +
+	"\x11default_pool_only\x18\n" +
+	" \x01(\bR\x0fdefaultPoolOnly\"M\n" +
 	"\x0eDeletableTopic\x12\x17\n" +
 	"\x04name\x18\x01 \x01(\tH\x00R\x04name\x88\x01\x01\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicIdB\a\n" +
@@ -3826,12 +3924,14 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tH\x00R\x04name\x88\x01\x01\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x122\n" +
 	"\x05error\x18\x03 \x01(\v2\x1c.quorate.controller.v1.ErrorR\x05errorB\a\n" +
-	"\x05_name\"\xa3\x01\n" +
+	"\x05_name\"\xcf\x01\n" +
 	"\x17CreatePartitionsRequest\x12D\n" +
 	"\x06topics\x18\x01 \x03(\v2,.quorate.controller.v1.CreatePartitionsTopicR\x06topics\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"\x83\x01\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12*\n" +
+	"\x11default_pool_only\x18\n" +
+	" \x01(\bR\x0fdefaultPoolOnly\"\x83\x01\n" +
 	"\x15CreatePartitionsTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x05R\x05count\x12@\n" +
@@ -3843,12 +3943,14 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\arecords\x18\x04 \x03(\v2\x1b.quorate.metadata.v1.RecordR\arecords\"e\n" +
 	"\x1bCreatePartitionsTopicResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x122\n" +
-	"\x05error\x18\x02 \x01(\v2\x1c.quorate.controller.v1.ErrorR\x05error\"\xa1\x01\n" +
+	"\x05error\x18\x02 \x01(\v2\x1c.quorate.controller.v1.ErrorR\x05error\"\xcd\x01\n" +
 	"\x13AlterConfigsRequest\x12F\n" +
 	"\tresources\x18\x01 \x03(\v2(.quorate.controller.v1.AlterableResourceR\tresources\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"\xb7\x01\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12*\n" +
+	"\x11default_pool_only\x18\n" +
+	" \x01(\bR\x0fdefaultPoolOnly\"\xb7\x01\n" +
 	"\x11AlterableResource\x125\n" +
 	"\x04type\x18\x01 \x01(\x0e2!.quorate.metadata.v1.ResourceTypeR\x04type\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12=\n" +
@@ -3867,7 +3969,7 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\x17AlterableResourceResult\x125\n" +
 	"\x04type\x18\x01 \x01(\x0e2!.quorate.metadata.v1.ResourceTypeR\x04type\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x122\n" +
-	"\x05error\x18\x03 \x01(\v2\x1c.quorate.controller.v1.ErrorR\x05error\"\x84\x02\n" +
+	"\x05error\x18\x03 \x01(\v2\x1c.quorate.controller.v1.ErrorR\x05error\"\xb0\x02\n" +
 	"\x13ElectLeadersRequest\x127\n" +
 	"\x04type\x18\x01 \x01(\x0e2#.quorate.controller.v1.ElectionTypeR\x04type\x12I\n" +
 	"\n" +
@@ -3876,7 +3978,9 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\x0eall_partitions\x18\x03 \x01(\bR\rallPartitions\x12#\n" +
 	"\rvalidate_only\x18\x04 \x01(\bR\fvalidateOnly\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x05 \x01(\tR\trequestId\"y\n" +
+	"request_id\x18\x05 \x01(\tR\trequestId\x12*\n" +
+	"\x11default_pool_only\x18\n" +
+	" \x01(\bR\x0fdefaultPoolOnly\"y\n" +
 	"\x12ElectablePartition\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12!\n" +
@@ -3894,7 +3998,7 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\x05error\x18\x03 \x01(\v2\x1c.quorate.controller.v1.ErrorR\x05error\x12\x1b\n" +
 	"\x06leader\x18\x04 \x01(\x05H\x00R\x06leader\x88\x01\x01\x12-\n" +
 	"\x13records_may_be_lost\x18\x05 \x01(\bR\x10recordsMayBeLostB\t\n" +
-	"\a_leader\"\xee\x01\n" +
+	"\a_leader\"\x9a\x02\n" +
 	"\"AlterPartitionReassignmentsRequest\x12L\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2,.quorate.controller.v1.ReassignablePartitionR\n" +
@@ -3902,7 +4006,9 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x126\n" +
-	"\x17keep_replication_factor\x18\x04 \x01(\bR\x15keepReplicationFactor\"\x87\x01\n" +
+	"\x17keep_replication_factor\x18\x04 \x01(\bR\x15keepReplicationFactor\x12*\n" +
+	"\x11default_pool_only\x18\n" +
+	" \x01(\bR\x0fdefaultPoolOnly\"\x87\x01\n" +
 	"\x15ReassignablePartition\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12:\n" +
@@ -3915,12 +4021,14 @@ const file_controller_v1_controller_proto_rawDesc = "" +
 	"\x12ReassignmentResult\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x122\n" +
-	"\x05error\x18\x03 \x01(\v2\x1c.quorate.controller.v1.ErrorR\x05error\"z\n" +
+	"\x05error\x18\x03 \x01(\v2\x1c.quorate.controller.v1.ErrorR\x05error\"\xa6\x01\n" +
 	"\x17UnregisterBrokerRequest\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"\xa5\x01\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12*\n" +
+	"\x11default_pool_only\x18\n" +
+	" \x01(\bR\x0fdefaultPoolOnly\"\xa5\x01\n" +
 	"\x18UnregisterBrokerResponse\x12'\n" +
 	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\x12)\n" +
 	"\x10unfenced_brokers\x18\x02 \x03(\x05R\x0funfencedBrokers\x125\n" +

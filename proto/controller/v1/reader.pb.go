@@ -464,11 +464,13 @@ func (x *DescribeTopicsResponse) GetUnknown() []string {
 }
 
 type TopicDescription struct {
-	state         protoimpl.MessageState  `protogen:"open.v1"`
-	Name          string                  `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	TopicId       []byte                  `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
-	Configs       []*ConfigValue          `protobuf:"bytes,3,rep,name=configs,proto3" json:"configs,omitempty"`
-	Partitions    []*PartitionDescription `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	state      protoimpl.MessageState  `protogen:"open.v1"`
+	Name       string                  `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	TopicId    []byte                  `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Configs    []*ConfigValue          `protobuf:"bytes,3,rep,name=configs,proto3" json:"configs,omitempty"`
+	Partitions []*PartitionDescription `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// Empty: the default pool.
+	Pool          string `protobuf:"bytes,5,opt,name=pool,proto3" json:"pool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -529,6 +531,13 @@ func (x *TopicDescription) GetPartitions() []*PartitionDescription {
 		return x.Partitions
 	}
 	return nil
+}
+
+func (x *TopicDescription) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
 }
 
 type ConfigValue struct {
@@ -4046,14 +4055,15 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"\x16DescribeTopicsResponse\x12'\n" +
 	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\x12?\n" +
 	"\x06topics\x18\x02 \x03(\v2'.quorate.controller.v1.TopicDescriptionR\x06topics\x12\x18\n" +
-	"\aunknown\x18\x03 \x03(\tR\aunknown\"\xcc\x01\n" +
+	"\aunknown\x18\x03 \x03(\tR\aunknown\"\xe0\x01\n" +
 	"\x10TopicDescription\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12<\n" +
 	"\aconfigs\x18\x03 \x03(\v2\".quorate.controller.v1.ConfigValueR\aconfigs\x12K\n" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2+.quorate.controller.v1.PartitionDescriptionR\n" +
-	"partitions\"7\n" +
+	"partitions\x12\x12\n" +
+	"\x04pool\x18\x05 \x01(\tR\x04pool\"7\n" +
 	"\vConfigValue\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"\x99\x03\n" +

@@ -938,7 +938,13 @@ type RegisterBroker struct {
 	// The logs in the data directory are not those of the previous incarnation: the directory is replaced or an old copy.
 	// The broker notes this in the directory before it is unfenced, and unfencing clears the field. It needs level 3 of
 	// metadata.version.
-	ForeignLogs   bool `protobuf:"varint,16,opt,name=foreign_logs,json=foreignLogs,proto3" json:"foreign_logs,omitempty"`
+	ForeignLogs bool `protobuf:"varint,16,opt,name=foreign_logs,json=foreignLogs,proto3" json:"foreign_logs,omitempty"`
+	// The broker gets replicas only of the topics of this pool. Empty: the default pool, whose brokers serve Kafka
+	// clients. Other pools need level 3 of metadata.version.
+	Pool string `protobuf:"bytes,17,opt,name=pool,proto3" json:"pool,omitempty"`
+	// Name of the listener at which the active controller checks for refused connections. Empty: GRPC. It needs level 3
+	// of metadata.version.
+	ProbeListener string `protobuf:"bytes,18,opt,name=probe_listener,json=probeListener,proto3" json:"probe_listener,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1083,6 +1089,20 @@ func (x *RegisterBroker) GetForeignLogs() bool {
 		return x.ForeignLogs
 	}
 	return false
+}
+
+func (x *RegisterBroker) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *RegisterBroker) GetProbeListener() string {
+	if x != nil {
+		return x.ProbeListener
+	}
+	return ""
 }
 
 // BrokerRegistrationChange updates a registration. Absent fields keep their values.
@@ -1366,9 +1386,11 @@ func (x *RemovedController) GetRemovedAtMs() int64 {
 
 // Topic creates a topic. The records of its partitions follow.
 type Topic struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	TopicId       []byte                 `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	TopicId []byte                 `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// All replicas are on brokers of this pool. Empty: the default pool. Other pools need level 3 of metadata.version.
+	Pool          string `protobuf:"bytes,3,opt,name=pool,proto3" json:"pool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1415,6 +1437,13 @@ func (x *Topic) GetTopicId() []byte {
 		return x.TopicId
 	}
 	return nil
+}
+
+func (x *Topic) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
 }
 
 // Partition is the complete state of a partition.
@@ -2477,7 +2506,7 @@ const file_metadata_v1_record_proto_rawDesc = "" +
 	"\fFeatureRange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03min\x18\x02 \x01(\x05R\x03min\x12\x10\n" +
-	"\x03max\x18\x03 \x01(\x05R\x03max\"\x96\x06\n" +
+	"\x03max\x18\x03 \x01(\x05R\x03max\"\xd1\x06\n" +
 	"\x0eRegisterBroker\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12%\n" +
 	"\x0eincarnation_id\x18\x02 \x01(\fR\rincarnationId\x12!\n" +
@@ -2495,7 +2524,9 @@ const file_metadata_v1_record_proto_rawDesc = "" +
 	"\x13registration_offset\x18\r \x01(\x03R\x12registrationOffset\x12$\n" +
 	"\x0estate_since_ms\x18\x0e \x01(\x03R\fstateSinceMs\x12A\n" +
 	"\x1acontrolled_shutdown_offset\x18\x0f \x01(\x03H\x02R\x18controlledShutdownOffset\x88\x01\x01\x12!\n" +
-	"\fforeign_logs\x18\x10 \x01(\bR\vforeignLogsB\a\n" +
+	"\fforeign_logs\x18\x10 \x01(\bR\vforeignLogs\x12\x12\n" +
+	"\x04pool\x18\x11 \x01(\tR\x04pool\x12%\n" +
+	"\x0eprobe_listener\x18\x12 \x01(\tR\rprobeListenerB\a\n" +
 	"\x05_rackB\x18\n" +
 	"\x16_previous_broker_epochB\x1d\n" +
 	"\x1b_controlled_shutdown_offset\"\xb9\x02\n" +
@@ -2520,10 +2551,11 @@ const file_metadata_v1_record_proto_rawDesc = "" +
 	"\x11RemovedController\x12#\n" +
 	"\rcontroller_id\x18\x01 \x01(\x05R\fcontrollerId\x12!\n" +
 	"\fdirectory_id\x18\x02 \x01(\fR\vdirectoryId\x12\"\n" +
-	"\rremoved_at_ms\x18\x03 \x01(\x03R\vremovedAtMs\"6\n" +
+	"\rremoved_at_ms\x18\x03 \x01(\x03R\vremovedAtMs\"J\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
-	"\btopic_id\x18\x02 \x01(\fR\atopicId\"\xff\x03\n" +
+	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x12\n" +
+	"\x04pool\x18\x03 \x01(\tR\x04pool\"\xff\x03\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1a\n" +

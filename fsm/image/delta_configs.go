@@ -58,6 +58,10 @@ func (d *Delta) checkConfig(r *metadatapb.Config) error {
 		if r.ResourceName == "" {
 			return errors.New("without the name of a group")
 		}
+	case metadatapb.ResourceType_RESOURCE_TYPE_CLIENT_METRICS:
+		if r.ResourceName == "" {
+			return errors.New("without the name of a subscription")
+		}
 	default:
 		return errors.New("unknown type of resource")
 	}

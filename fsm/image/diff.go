@@ -101,12 +101,9 @@ func Diff(old, new *Image) *Changes {
 		Quotas:           len(treeDiff(&old.quotas, &new.quotas, equal[float64])) > 0,
 	}
 	for _, k := range treeDiff(&old.configs, &new.configs, equal[string]) {
-		if k.resourceType == metadatapb.ResourceType_RESOURCE_TYPE_GROUP {
-			continue
-		}
 		if k.resourceType == metadatapb.ResourceType_RESOURCE_TYPE_BROKER {
 			c.BrokerConfigs = true
-		} else if n := len(c.TopicConfigs); n == 0 || c.TopicConfigs[n-1] != k.resource {
+		} else if n := len(c.TopicConfigs); k.resourceType == metadatapb.ResourceType_RESOURCE_TYPE_TOPIC && (n == 0 || c.TopicConfigs[n-1] != k.resource) {
 			c.TopicConfigs = append(c.TopicConfigs, k.resource)
 		}
 	}

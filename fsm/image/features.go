@@ -74,7 +74,7 @@ func checkFeature(r *metadatapb.FeatureLevel) error {
 	if r.Name == "" || r.Level < 0 {
 		return fmt.Errorf("FeatureLevel %q: level %d without a name or below zero", r.Name, r.Level)
 	}
-	if supported := RangeOf(SupportedFeatures(), r.Name); !supported.Holds(r.Level) {
+	if supported := RangeOf(SupportedFeatures(), r.Name); !supported.Holds(r.Level) && !IsKafkaFeature(r.Name) {
 		return fmt.Errorf("FeatureLevel %q: level %d is finalized, but this release supports %d-%d: run a release that supports it",
 			r.Name, r.Level, supported.Min, supported.Max)
 	}
@@ -82,8 +82,12 @@ func checkFeature(r *metadatapb.FeatureLevel) error {
 }
 
 // Ignores reports whether the level of a feature does not concern the broker. Outside the default pool, a broker needs only
-// metadata.version, eligible.leader.replicas.version, and the features that it declares.
+// metadata.version, eligible.leader.replicas.version, and the features that it declares. Only Kafka's brokers need Kafka's
+// features. They get the log in Kafka's format, so they do not need metadata.version.
 func (b Broker) Ignores(feature string) bool {
+	if IsKafkaFeature(feature) || b.IsKafka() && feature == FeatureMetadataVersion {
+		return !b.IsKafka() || feature == FeatureMetadataVersion
+	}
 	return b.Pool != "" && feature != FeatureMetadataVersion && feature != FeatureEligibleLeaderReplicas &&
 		!slices.ContainsFunc(b.Features, func(f FeatureRange) bool { return f.Name == feature })
 }

@@ -59,6 +59,8 @@ const (
 	NewCluster
 	// Listener: the key can also be set for one listener, as listener.name.NAME.KEY. It needs the scope File.
 	Listener
+	// ClientMetrics: the key can be set for a subscription to the metrics of clients. Only [FindKafka] returns such keys.
+	ClientMetrics
 )
 
 // Class specifies what happens if a key is set.
@@ -89,6 +91,9 @@ const (
 	List
 	// Replicas is a list of partition:broker pairs, or *.
 	Replicas
+	// offsetReset and clientMatch are the types of two keys of Kafka's brokers.
+	offsetReset
+	clientMatch
 )
 
 // Has reports whether the key can be set in at least one of the scopes.
@@ -147,6 +152,8 @@ func (s *Setting) Check(value string) error {
 		}
 	case Replicas:
 		return checkReplicas(value)
+	case offsetReset, clientMatch:
+		return checkKafkaType(s.Type, value)
 	case List:
 		for element := range strings.SplitSeq(value, ",") {
 			if len(s.Values) > 0 && !slices.Contains(s.Values, strings.TrimSpace(element)) {

@@ -259,7 +259,9 @@ const (
 	ResourceType_RESOURCE_TYPE_UNSPECIFIED ResourceType = 0
 	ResourceType_RESOURCE_TYPE_TOPIC       ResourceType = 2
 	ResourceType_RESOURCE_TYPE_BROKER      ResourceType = 4
-	ResourceType_RESOURCE_TYPE_GROUP       ResourceType = 32
+	// A subscription to the metrics of clients (KIP-714). Only Apache Kafka's brokers use it.
+	ResourceType_RESOURCE_TYPE_CLIENT_METRICS ResourceType = 16
+	ResourceType_RESOURCE_TYPE_GROUP          ResourceType = 32
 )
 
 // Enum value maps for ResourceType.
@@ -268,13 +270,15 @@ var (
 		0:  "RESOURCE_TYPE_UNSPECIFIED",
 		2:  "RESOURCE_TYPE_TOPIC",
 		4:  "RESOURCE_TYPE_BROKER",
+		16: "RESOURCE_TYPE_CLIENT_METRICS",
 		32: "RESOURCE_TYPE_GROUP",
 	}
 	ResourceType_value = map[string]int32{
-		"RESOURCE_TYPE_UNSPECIFIED": 0,
-		"RESOURCE_TYPE_TOPIC":       2,
-		"RESOURCE_TYPE_BROKER":      4,
-		"RESOURCE_TYPE_GROUP":       32,
+		"RESOURCE_TYPE_UNSPECIFIED":    0,
+		"RESOURCE_TYPE_TOPIC":          2,
+		"RESOURCE_TYPE_BROKER":         4,
+		"RESOURCE_TYPE_CLIENT_METRICS": 16,
+		"RESOURCE_TYPE_GROUP":          32,
 	}
 )
 
@@ -2675,11 +2679,12 @@ const file_metadata_v1_record_proto_rawDesc = "" +
 	"\x13LeaderRecoveryState\x12%\n" +
 	"!LEADER_RECOVERY_STATE_UNSPECIFIED\x10\x00\x12#\n" +
 	"\x1fLEADER_RECOVERY_STATE_RECOVERED\x10\x01\x12$\n" +
-	" LEADER_RECOVERY_STATE_RECOVERING\x10\x02*y\n" +
+	" LEADER_RECOVERY_STATE_RECOVERING\x10\x02*\x9b\x01\n" +
 	"\fResourceType\x12\x1d\n" +
 	"\x19RESOURCE_TYPE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13RESOURCE_TYPE_TOPIC\x10\x02\x12\x18\n" +
-	"\x14RESOURCE_TYPE_BROKER\x10\x04\x12\x17\n" +
+	"\x14RESOURCE_TYPE_BROKER\x10\x04\x12 \n" +
+	"\x1cRESOURCE_TYPE_CLIENT_METRICS\x10\x10\x12\x17\n" +
 	"\x13RESOURCE_TYPE_GROUP\x10 B9Z7github.com/quorate/quorate/proto/metadata/v1;metadatapbb\x06proto3"
 
 var (

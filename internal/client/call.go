@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -32,10 +33,13 @@ func (c *Client) Invoke(ctx context.Context, method string, request, reply any, 
 	return err
 }
 
-// NewStream opens a stream to the active controller. The client does not retry if the stream fails later. For a read
-// with a streamed response, use [Client.Do], which retries.
+// NewStream opens a stream to the active controller. The client does not retry if the stream fails later, but the next
+// request searches for the active controller again. For a read with a streamed response, use [Client.Do], which retries.
 func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
-	active, err := c.Active(ctx)
+	c.forgetDisconnected()
+	search, cancel := withDefaultTimeout(ctx)
+	defer cancel()
+	active, err := c.Active(search)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +47,19 @@ func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method st
 	if err != nil {
 		return nil, err
 	}
-	return cc.NewStream(ctx, desc, method, options...)
+	return cc.NewStream(ctx, desc, method, append(slices.Clip(options), grpc.OnFinish(func(err error) {
+		if r, refused := AsRefusal(err); refused && r.Code == controllerpb.ErrorCode_ERROR_CODE_NOT_CONTROLLER || isTransport(err) {
+			c.forget(active)
+		}
+	}))...)
+}
+
+// withDefaultTimeout adds requestTimeoutDefault to a context without a deadline.
+func withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, requestTimeoutDefault)
 }
 
 // Do calls request with a connection to the active controller, and calls it again after certain errors (see [Repeat]).
@@ -55,11 +71,8 @@ func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method st
 //   - [ErrOutcomeUnknown]: it is unknown whether the request was executed.
 //   - Any other error of request.
 func (c *Client) Do(ctx context.Context, repeat Repeat, request func(context.Context, grpc.ClientConnInterface) error) error {
-	if _, ok := ctx.Deadline(); !ok {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, requestTimeoutDefault)
-		defer cancel()
-	}
+	ctx, cancel := withDefaultTimeout(ctx)
+	defer cancel()
 	var last, lost error // the error of the last attempt, and of the first request without an answer
 	giveUp := func(err error) error {
 		if lost != nil {

@@ -72,6 +72,13 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
+// ConfigOf returns the configuration of a client. Its Logger is never nil.
+func ConfigOf(c *Client) Config {
+	cfg := c.cfg
+	cfg.Controllers, cfg.Logger = slices.Clone(cfg.Controllers), c.logger
+	return cfg
+}
+
 func (c *Client) dialOptions(node certs.Target) []grpc.DialOption {
 	network := recordingNetwork{c.cfg.TLS.Network(c.cfg.Network, node), c.dials}
 	return append(append(DialOptions(network), grpc.WithStatsHandler(sentMark{})), c.lineageOptions()...)

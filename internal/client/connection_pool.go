@@ -68,6 +68,12 @@ func (cs *conns) close() {
 // sentKey is the context key of a flag (*atomic.Bool) that is set when a part of the request may have been sent.
 type sentKey struct{}
 
+// wasSent reports whether a part of the request with this context may have been sent.
+func wasSent(ctx context.Context) bool {
+	sent, ok := ctx.Value(sentKey{}).(*atomic.Bool)
+	return ok && sent.Load()
+}
+
 // sentMark is a gRPC stats handler that sets the flag with the key sentKey.
 type sentMark struct{}
 

@@ -2,16 +2,19 @@ package client
 
 import (
 	"context"
-	"crypto/tls"
-	"log/slog"
 	"strings"
 
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/security"
-	"github.com/quorate/quorate/quorum/env"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // Client sends requests to the active controller. Brokers and commands use the same type. Its methods are:
+//   - CreateTopic(ctx, topic) creates a [Topic], and returns it with its ID and the cluster's defaults.
+//   - DescribeTopic(ctx, name) returns the configs of a topic and the state of its partitions.
+//   - AddPartitions(ctx, name, total) raises the number of partitions.
+//   - ConfigureTopic(ctx, name, set, unset...) sets and removes configs in one step.
+//   - DeleteTopic(ctx, name) deletes a topic. Its brokers remove the data afterwards.
 //   - Invoke and NewStream implement grpc.ClientConnInterface.
 //   - Do(ctx, repeat, request) runs a request with several calls or a streamed response.
 //   - Active(ctx) returns the active [Controller], and Cached() the last known one without a request.
@@ -22,6 +25,12 @@ import (
 type Client = client.Client
 
 type (
+	// Topic describes a topic. Only its Name is required. The other fields are ID, Partitions, ReplicationFactor, Pool
+	// and Configs. Zero means the default of the cluster.
+	Topic = client.Topic
+	// Node is the argument of ConnTo, with which Quorate's packages require the certificate of a certain node. Other
+	// programs use Conn.
+	Node = certs.Target
 	// Controller describes the active controller: its ID, Address, ControllerEpoch and Lineage.
 	Controller = client.Controller
 	// Answer contains the Address of a controller, and its Status or the error Err.
@@ -50,33 +59,6 @@ var (
 	// ErrClosed is returned after Close.
 	ErrClosed = client.ErrClosed
 )
-
-// Config configures a Client.
-type Config struct {
-	// Network opens the client's connections, for example env.OS("").Network.
-	Network env.Network
-	// Controllers are the GRPC addresses of controllers as host:port, at least one. The client learns further addresses
-	// from the controllers.
-	Controllers []string
-	// ClusterID is the id of the cluster. The client does not use controllers of other clusters. Empty means any
-	// cluster.
-	ClusterID string
-	// TLS configures the connections. Nil means plain text. Without a ServerName, the certificate of a node must
-	// contain the host of its address.
-	TLS *tls.Config
-	// Logger receives one line for each change of the active controller. Nil means no log.
-	Logger *slog.Logger
-}
-
-// Validate returns an error that names the first invalid field.
-func (c Config) Validate() error { return c.internal().Validate() }
-
-func (c Config) internal() client.Config {
-	return client.Config{Network: withTLS(c.Network, c.TLS), Controllers: c.Controllers, ClusterID: c.ClusterID, Logger: c.Logger}
-}
-
-// New returns a client. It opens connections only when they are needed.
-func New(cfg Config) (*Client, error) { return client.New(cfg.internal()) }
 
 // AsRefusal returns the refusal that err contains, if any.
 func AsRefusal(err error) (*Refusal, bool) { return client.AsRefusal(err) }

@@ -123,8 +123,11 @@ func TestTLSVerifiesTheController(t *testing.T) {
 
 func TestInvalidConfigIsRefused(t *testing.T) {
 	for field, config := range map[string]client.Config{
-		"Network":     {Controllers: []string{address}, TLS: &tls.Config{}},
-		"Controllers": {Network: env.OS("").Network},
+		"Controllers":       {},
+		"Dial":              {Controllers: []string{address}, Network: env.OS("").Network, Dial: new(net.Dialer).DialContext},
+		"TLS":               {Controllers: []string{address}, TLS: &tls.Config{}, Files: client.Files{CA: "ca.pem", Certificate: "me.pem"}},
+		"Files.CA":          {Controllers: []string{address}, Files: client.Files{Certificate: "me.pem"}},
+		"Files.Certificate": {Controllers: []string{address}, Files: client.Files{CA: "ca.pem"}},
 	} {
 		if _, err := client.New(config); err == nil || !strings.Contains(err.Error(), field) || config.Validate() == nil {
 			t.Errorf("got %v, want an error about %s", err, field)

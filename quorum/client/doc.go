@@ -7,14 +7,16 @@
 //
 // # Usage
 //
-// A [Client] is a grpc.ClientConnInterface, so the generated gRPC clients can use it:
-//
-//	c, err := client.New(client.Config{Network: env.OS("").Network, Controllers: []string{"127.0.0.1:9093"}})
+//	c, err := client.New(client.Config{Controllers: []string{"127.0.0.1:9192"}})
 //	defer c.Close()
-//	response, err := controllerpb.NewOperatorApiClient(c).CreateTopics(ctx, request)
+//	topic, err := c.CreateTopic(ctx, client.Topic{Name: "shards", Partitions: 64})
 //	if r, ok := client.AsRefusal(err); ok { … r.Code … }
 //
-// alterpartition.Via and metadata.Via take a Client too.
+// A [Client] is a grpc.ClientConnInterface, so the generated gRPC clients can use it for all other requests:
+//
+//	response, err := controllerpb.NewOperatorApiClient(c).ElectLeaders(ctx, request)
+//
+// metadata.Watch, metadata.Via and alterpartition.Via take a Client too.
 //
 // # Guarantees
 //
@@ -23,6 +25,9 @@
 //   - It was sent and not answered: the client repeats a read without limit. It repeats a change at most once, and only
 //     if making the change twice has no effect. Otherwise the error is [ErrOutcomeUnknown], and the caller must read
 //     the state before it retries.
+//
+// A change returns when the quorum has committed it. Brokers apply it a moment later. A request whose context has no
+// deadline ends after 30 seconds.
 //
 // A controller that is paused or unreachable does not delay the search for the active one.
 //

@@ -202,7 +202,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 }
 
 func (n *Node) gate() gate.Gate {
-	return gate.Gate{TLS: n.cfg.TLS, Authorizer: n.cfg.Authorizer, Audit: n.cfg.Audit, Panics: n.cfg.Panics, Image: n.fsm.Image}
+	return gate.Gate{TLS: n.cfg.TLS, Authorizer: n.cfg.Authorizer, Audit: n.cfg.Audit, Panics: n.cfg.Panics, Image: n.fsm.Image, Replayed: n.isReplayed}
 }
 
 // serve starts the gRPC server.
@@ -215,7 +215,7 @@ func (n *Node) serve(ctx context.Context, listener net.Listener, parts *sync.Wai
 	controllerpb.RegisterOperatorApiServer(n.server, &operatorServer{n: n})
 	controllerpb.RegisterControllerApiServer(n.server, &peerServer{n: n})
 	controllerpb.RegisterMetadataStreamServer(n.server, n.streams)
-	controllerpb.RegisterReaderApiServer(n.server, reader.New(n))
+	controllerpb.RegisterReaderApiServer(n.server, readerServer{reader.New(n), n})
 	healthpb.RegisterHealthServer(n.server, n.health)
 	if n.attached != nil {
 		n.attached.Register(n.server)

@@ -127,10 +127,10 @@ func (n *Node) Status() *controllerpb.NodeStatusResponse {
 
 // compareChains logs an error if a broker's metadata log differs from this controller's log. It compares the checksums
 // of both logs up to the metadata offset in the heartbeat. While this controller applies entries, compareChains may
-// skip a heartbeat. A later heartbeat is then compared.
+// skip a heartbeat. A later heartbeat is then compared. A heartbeat without a chain is not compared.
 func (n *Node) compareChains(r *controllerpb.BrokerHeartbeatRequest) {
 	im, ok := n.fsm.imageAtOnce(image.MetadataOffset(r.GetMetadataOffset()))
-	if !ok || uint64(im.Chain()) == r.GetChain() || image.LineageNumber(r.GetLineage()) != im.Lineage().Number {
+	if !ok || r.GetChain() == 0 || uint64(im.Chain()) == r.GetChain() || image.LineageNumber(r.GetLineage()) != im.Lineage().Number {
 		return
 	}
 	n.metrics.ChainMismatches.Add(1)

@@ -111,6 +111,24 @@ func (im *Image) UserCount() int { return im.users }
 // the first user is created, and never changes afterwards.
 func (im *Image) ClusterSecret() secret.Secret { return im.clusterSecret }
 
+// WithoutSecrets returns an image in which each byte of a secret is 0. Observers have such images. No password matches
+// their credentials.
+func (im *Image) WithoutSecrets() *Image {
+	mask := func(s secret.Secret) secret.Secret { return secret.New(make([]byte, len(s.Reveal()))) }
+	d := im.Fork()
+	for key, old := range im.credentials.all() {
+		c := *old
+		c.Salt, c.StoredKey, c.ServerKey = mask(c.Salt), mask(c.StoredKey), mask(c.ServerKey)
+		d.credentials.set(d.gen, key, &c)
+		d.sum += hashCredential(&c) - hashCredential(old)
+	}
+	if !im.clusterSecret.IsZero() {
+		d.clusterSecret = mask(im.clusterSecret)
+		d.sum += hash(kindClusterSecret).secret(d.clusterSecret).sum() - hash(kindClusterSecret).secret(im.clusterSecret).sum()
+	}
+	return d.Seal(im.offset, im.chain)
+}
+
 func (d *Delta) setCredential(r *metadatapb.ScramCredential) error {
 	c := &ScramCredential{
 		User: r.User, Mechanism: ScramMechanism(r.Mechanism), Iterations: r.Iterations,

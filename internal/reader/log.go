@@ -54,6 +54,11 @@ func (s *Server) ReadLog(r *controllerpb.ReadLogRequest, stream grpc.ServerStrea
 	})
 }
 
+// Watch refuses the request. A controller replaces this method.
+func (s *Server) Watch(*controllerpb.WatchRequest, grpc.ServerStreamingServer[controllerpb.WatchResponse]) error {
+	return errNoLog
+}
+
 // ReadHistory streams the metadata changes of one partition, up to the time of the request.
 func (s *Server) ReadHistory(r *controllerpb.ReadHistoryRequest, stream grpc.ServerStreamingServer[controllerpb.ReadHistoryResponse]) error {
 	source, ok := s.source.(LogSource)

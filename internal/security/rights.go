@@ -17,6 +17,8 @@ type Rights struct {
 	Forwarded bool
 	// Administrative is set if the audit log also records the request when it is allowed.
 	Administrative bool
+	// Lasting is set for a stream without an end. Its rights are checked again for each message that is sent.
+	Lasting bool
 
 	// Cluster contains the operations that a user needs on the cluster. If one is missing, the whole request is refused.
 	Cluster []acl.Operation

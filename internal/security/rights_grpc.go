@@ -70,6 +70,10 @@ var grpcRights = map[string]Rights{
 	controllerpb.ReaderApi_ReadHistory_FullMethodName: nodesOr(Rights{Cluster: cluster(acl.Describe, acl.DescribeConfigs)}),
 	controllerpb.ReaderApi_DumpImage_FullMethodName:   nodesOr(Rights{Cluster: cluster(acl.Describe, acl.DescribeConfigs)}),
 
+	// These show the same as ReadLog, and no secrets.
+	controllerpb.ReaderApi_Watch_FullMethodName:        nodesOr(Rights{Lasting: true, Cluster: cluster(acl.Describe, acl.DescribeConfigs)}),
+	controllerpb.MetadataStream_Observe_FullMethodName: nodesOr(Rights{Lasting: true, Cluster: cluster(acl.Describe, acl.DescribeConfigs)}),
+
 	"/grpc.health.v1.Health/Check": {Open: true},
 	"/grpc.health.v1.Health/List":  {Open: true},
 	"/grpc.health.v1.Health/Watch": {Open: true},

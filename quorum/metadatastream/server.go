@@ -1,7 +1,9 @@
 package metadatastream
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"sync/atomic"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/quorate/quorate/fsm"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/fsm/snapshot"
 	"github.com/quorate/quorate/internal/client"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	"github.com/quorate/quorate/quorum/raftnode"
@@ -27,6 +30,8 @@ const (
 	snapshotPartBytes = 256 << 10
 	// leaderlessStreamMax is the time without a known Raft leader after which a controller ends its streams.
 	leaderlessStreamMax = 2 * time.Second
+	// watchersMax limits the streams of Observe and Watch together. The streams of brokers do not count.
+	watchersMax = 128
 )
 
 // Controller is the part of the controller node that a Server uses.
@@ -46,8 +51,8 @@ type Raft interface {
 
 // Metrics counts events of the streams. Its fields may be read at any time.
 type Metrics struct {
-	// StreamsOpen is the number of open streams.
-	StreamsOpen atomic.Int64
+	// StreamsOpen is the number of open streams of brokers. WatchersOpen is the number of those of Observe and Watch.
+	StreamsOpen, WatchersOpen atomic.Int64
 	// StreamSnapshots counts the snapshots that were sent. StreamsFromLog counts how often a stream sent entries from
 	// the Raft log, because they were no longer in memory.
 	StreamSnapshots, StreamsFromLog atomic.Int64
@@ -66,6 +71,7 @@ type Server struct {
 	raft    Raft
 	fsm     *fsm.FSM
 	metrics Metrics
+	newest  newestChange
 }
 
 // Config configures a Server.
@@ -85,11 +91,25 @@ func New(cfg Config, node Controller, raft Raft, machine *fsm.FSM) *Server {
 // Metrics returns the counters.
 func (s *Server) Metrics() *Metrics { return &s.metrics }
 
-// follower is the stream to one broker.
+// admitWatcher reserves one of the watchersMax streams. The caller calls release when the stream has ended.
+func (s *Server) admitWatcher() (release func(), err error) {
+	open := &s.metrics.WatchersOpen
+	for n := open.Load(); n < watchersMax; n = open.Load() {
+		if open.CompareAndSwap(n, n+1) {
+			return func() { open.Add(-1) }, nil
+		}
+	}
+	return nil, refusal(codes.ResourceExhausted, controllerpb.ErrorCode_ERROR_CODE_THROTTLING_QUOTA_EXCEEDED,
+		"controller %d has reached the limit of %d watchers: ask another controller, or end a watch", s.cfg.NodeID, watchersMax)
+}
+
+// follower is the stream to one broker or observer.
 type follower struct {
 	*Server
 	stream grpc.ServerStreamingServer[controllerpb.FollowFrame]
 	broker int32
+	// isObserver is set for a caller of Observe, who receives no secrets and cannot cause an alarm.
+	isObserver bool
 	// lineage, offset and chain are the broker's position in the log: the lineage (the history of the log since an
 	// offline recovery), the metadata offset and the checksum chain. Offset and chain are valid only within the
 	// lineage.
@@ -100,54 +120,93 @@ type follower struct {
 
 // Follow implements MetadataStream.
 func (s *Server) Follow(r *controllerpb.FollowRequest, stream grpc.ServerStreamingServer[controllerpb.FollowFrame]) error {
-	if r.GetClusterId() != s.cfg.ClusterID {
-		return refuse(controllerpb.ErrorCode_ERROR_CODE_INCONSISTENT_CLUSTER_ID,
-			"the broker was formatted for cluster %s, but this is cluster %s", r.GetClusterId(), s.cfg.ClusterID)
+	if r.GetBrokerId() < 0 {
+		return invalid("the broker id is %d, but must be at least 0: a program that is not a broker calls Observe or Watch", r.GetBrokerId())
+	}
+	return s.follow(r, &follower{Server: s, stream: stream, broker: r.GetBrokerId()})
+}
+
+// Observe implements MetadataStream.
+func (s *Server) Observe(r *controllerpb.FollowRequest, stream grpc.ServerStreamingServer[controllerpb.FollowFrame]) error {
+	release, err := s.admitWatcher()
+	if err != nil {
+		return err
+	}
+	defer release()
+	return s.follow(r, &follower{Server: s, stream: stream, broker: int32(image.NoBroker), isObserver: true})
+}
+
+func (s *Server) follow(r *controllerpb.FollowRequest, f *follower) error {
+	f.lineage, f.offset, f.chain = image.LineageNumber(r.GetLineage()), image.MetadataOffset(r.GetMetadataOffset()), image.Chain(r.GetChain())
+	if f.offset < image.NoOffset || f.lineage < 0 {
+		return invalid("the position has offset %d and lineage %d, but the lowest are -1 and 0", f.offset, f.lineage)
+	}
+	if f.offset == 0 && f.chain == 0 { // the request has no position
+		f.offset = image.NoOffset
+	}
+	if err := s.checkServes(r.GetClusterId(), f.name(), f.lineage); err != nil {
+		return err
+	}
+	if !f.isObserver {
+		s.metrics.StreamsOpen.Add(1)
+		defer s.metrics.StreamsOpen.Add(-1)
+	}
+	if err := f.sendPosition(); err != nil {
+		return err
+	}
+	return s.run(f.stream.Context(), f.catchUp, f.sendPosition)
+}
+
+func (f *follower) name() string {
+	if f.isObserver {
+		return "the observer"
+	}
+	return fmt.Sprintf("broker %d", f.broker)
+}
+
+// checkServes returns an error if this controller cannot serve a caller who expects a cluster and has seen a lineage.
+func (s *Server) checkServes(clusterID, caller string, lineage image.LineageNumber) error {
+	if clusterID != "" && clusterID != s.cfg.ClusterID {
+		return refuse(controllerpb.ErrorCode_ERROR_CODE_INCONSISTENT_CLUSTER_ID, "%s belongs to cluster %s, but this is cluster %s", caller, clusterID, s.cfg.ClusterID)
 	}
 	if ok, reason := s.node.Ready(); !ok {
 		return status.Errorf(codes.Unavailable, "this controller is not caught up: %s", reason)
 	}
-	lineage, own := image.LineageNumber(r.GetLineage()), s.fsm.Image().Lineage().Number
-	if lineage > own {
+	if own := s.fsm.Image().Lineage().Number; lineage > own {
 		return refuse(controllerpb.ErrorCode_ERROR_CODE_NOT_CONTROLLER,
-			"broker %d has followed lineage %d of the metadata log, but this controller has lineage %d, from before an offline recovery: stop this controller, format it again and add it with `quorate quorum add`",
-			r.GetBrokerId(), lineage, own)
+			"%s has followed lineage %d of the metadata log, but this controller has lineage %d, from before an offline recovery: stop this controller, format it again and add it with `quorate quorum add`",
+			caller, lineage, own)
 	}
-	s.metrics.StreamsOpen.Add(1)
-	defer s.metrics.StreamsOpen.Add(-1)
-	f := &follower{Server: s, stream: stream, broker: r.GetBrokerId(), lineage: lineage, offset: image.MetadataOffset(r.GetMetadataOffset()), chain: image.Chain(r.GetChain())}
-	if err := f.sendPosition(); err != nil {
-		return err
-	}
-	return f.run()
+	return nil
 }
 
-// run sends the log until the stream breaks, the node stops, or no leader is known for leaderlessStreamMax.
-func (f *follower) run() error {
+// run calls catchUp after each change of the log, and tick after each streamIdle. It returns when one of them fails, the
+// stream breaks, the node stops, or no leader is known for leaderlessStreamMax.
+func (s *Server) run(ctx context.Context, catchUp, tick func() error) error {
 	idle := time.NewTicker(streamIdle)
 	defer idle.Stop()
 	leaderless := 0
 	for {
-		changed := f.fsm.Changed()
-		if err := f.catchUp(); err != nil {
+		changed := s.fsm.Changed()
+		if err := catchUp(); err != nil {
 			return err
 		}
 		select {
 		case <-changed:
 			leaderless = 0
 			continue
-		case <-f.stream.Context().Done():
-			return f.stream.Context().Err()
-		case <-f.cfg.Stopped:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-s.cfg.Stopped:
 			return status.Error(codes.Unavailable, "the controller is stopping")
 		case <-idle.C:
 		}
-		if _, _, known := f.raft.Leader(); known {
+		if _, _, known := s.raft.Leader(); known {
 			leaderless = 0
 		} else if leaderless++; time.Duration(leaderless)*streamIdle > leaderlessStreamMax {
 			return status.Error(codes.Unavailable, "this controller does not know the Raft leader")
 		}
-		if err := f.sendPosition(); err != nil {
+		if err := tick(); err != nil {
 			return err
 		}
 	}
@@ -223,7 +282,13 @@ func (f *follower) sendEntry(e *fsm.Entry) error {
 	if e.BaseOffset != f.offset+1 {
 		return errNotContinuous
 	}
-	err := f.stream.Send(&controllerpb.FollowFrame{Frame: &controllerpb.FollowFrame_Entry{Entry: EntryFrame(e)}})
+	frame := EntryFrame(e)
+	if f.isObserver {
+		if err := maskSecrets(frame); err != nil {
+			return status.Errorf(codes.Internal, "entry at metadata offset %d: %v", e.BaseOffset, err)
+		}
+	}
+	err := f.stream.Send(&controllerpb.FollowFrame{Frame: &controllerpb.FollowFrame_Entry{Entry: frame}})
 	f.offset, f.chain = e.LastOffset, e.Chain
 	return err
 }
@@ -232,7 +297,7 @@ func (f *follower) sendEntry(e *fsm.Entry) error {
 func (f *follower) sendSnapshot() error {
 	f.metrics.StreamSnapshots.Add(1)
 	parts := &snapshotParts{stream: f.stream, buffer: make([]byte, 0, snapshotPartBytes)}
-	position, err := f.fsm.WriteSnapshot(parts)
+	position, err := f.writeSnapshot(parts)
 	if err != nil {
 		return err
 	}
@@ -242,6 +307,14 @@ func (f *follower) sendSnapshot() error {
 	f.cfg.Logger.Info("sent a metadata snapshot", "broker", f.broker, "from", int64(f.offset), "metadataOffset", int64(position.State.Offset))
 	f.lineage, f.offset, f.chain = position.Image.Lineage().Number, position.State.Offset, position.State.Chain
 	return nil
+}
+
+func (f *follower) writeSnapshot(w io.Writer) (fsm.Position, error) {
+	if !f.isObserver {
+		return f.fsm.WriteSnapshot(w)
+	}
+	p := f.fsm.Position()
+	return p, snapshot.Write(w, p.Header(f.cfg.ClusterID), p.Image.WithoutSecrets())
 }
 
 // snapshotParts splits a snapshot into messages.
@@ -272,10 +345,14 @@ func (p *snapshotParts) flush(last bool) error {
 }
 
 // checkChain returns an error if the broker's checksum chain differs from ours, which is this controller's chain at the
-// same offset. The broker and this controller have then applied different entries.
+// same offset. The broker and this controller have then applied different entries. The chain 0 is not known.
 func (f *follower) checkChain(ours image.Chain) error {
-	if f.chain == ours || f.offset == image.NoOffset {
+	if f.chain == ours || f.chain == 0 || f.offset == image.NoOffset {
 		return nil
+	}
+	if f.isObserver {
+		return invalid("at metadata offset %d the observer's chain is %v, but this controller's is %v: its image is from another history, so start again from offset -1",
+			f.offset, f.chain, ours)
 	}
 	f.metrics.ChainMismatches.Add(1)
 	f.cfg.Logger.Error("a follower's metadata differs at an equal offset", "broker", f.broker,
@@ -287,10 +364,14 @@ func (f *follower) checkChain(ours image.Chain) error {
 func (f *follower) sendPosition() error {
 	im := f.fsm.Image()
 	state := f.fsm.State()
-	return f.stream.Send(&controllerpb.FollowFrame{Frame: &controllerpb.FollowFrame_Position{Position: &controllerpb.StreamPosition{
+	p := &controllerpb.StreamPosition{
 		MetadataOffset: int64(im.Offset()), Chain: uint64(im.Chain()), ControllerEpoch: state.ClaimTerm,
 		NodeId: int32(f.cfg.NodeID), ActiveController: f.node.ActiveController(), Lineage: int32(im.Lineage().Number),
-	}}})
+	}
+	if f.isObserver {
+		p.ClusterId = f.cfg.ClusterID
+	}
+	return f.stream.Send(&controllerpb.FollowFrame{Frame: &controllerpb.FollowFrame_Position{Position: p}})
 }
 
 // EntryFrame returns the message for an entry.
@@ -301,5 +382,13 @@ func EntryFrame(e *fsm.Entry) *controllerpb.EntryFrame {
 }
 
 func refuse(code controllerpb.ErrorCode, format string, args ...any) error {
-	return client.RefusalStatus(codes.FailedPrecondition, &controllerpb.RefusalDetail{Error: controllerpb.NewError(code, format, args...)}).Err()
+	return refusal(codes.FailedPrecondition, code, format, args...)
+}
+
+func invalid(format string, args ...any) error {
+	return refusal(codes.InvalidArgument, controllerpb.ErrorCode_ERROR_CODE_INVALID_REQUEST, format, args...)
+}
+
+func refusal(status codes.Code, code controllerpb.ErrorCode, format string, args ...any) error {
+	return client.RefusalStatus(status, &controllerpb.RefusalDetail{Error: controllerpb.NewError(code, format, args...)}).Err()
 }

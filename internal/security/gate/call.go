@@ -64,14 +64,22 @@ func (g Gate) admit(ctx context.Context, method string) (*call, error) {
 	default:
 		c.caller = forwarded
 	}
+	if rights.Lasting && !c.caller.IsNode() && g.Replayed != nil && !g.Replayed() {
+		return nil, errNoACLs
+	}
+	return c, c.authorize()
+}
+
+// authorize checks the caller's role, or the caller's rights on the cluster, in the newest metadata.
+func (c *call) authorize() error {
 	if c.caller.Node == plainPeer {
-		return c, nil
+		return nil
 	}
-	err = g.Authorizer.Admit(g.Image(), c.caller, method)
+	err := c.Authorizer.Admit(c.Image(), c.caller, c.method)
 	if refused, ok := errors.AsType[*controllerpb.RefusedError](err); ok {
-		return nil, statusOf(refused.Err)
+		return statusOf(refused.Err)
 	}
-	return c, err
+	return err
 }
 
 // checkMessage checks a request, or one message of a stream.

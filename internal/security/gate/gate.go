@@ -24,7 +24,11 @@ const (
 	handshakesMax = 256
 )
 
-var errPanicked = status.Error(codes.Internal, panics.ErrPanicked.Error())
+var (
+	errPanicked = status.Error(codes.Internal, panics.ErrPanicked.Error())
+	// errNoACLs replaces a refusal that would end the watch of a user whose ACLs are not loaded yet.
+	errNoACLs = status.Error(codes.Unavailable, "this controller has not loaded the newest ACLs yet: retry, or ask another controller")
+)
 
 // Gate protects a GRPC listener. All fields except Image may be nil.
 type Gate struct {
@@ -34,6 +38,8 @@ type Gate struct {
 	Panics     *panics.Catcher
 	// Image returns the node's newest metadata, or nil if it has none.
 	Image func() *image.Image
+	// Replayed reports whether the node has caught up with the metadata log since its start.
+	Replayed func() bool
 }
 
 // Listen returns the listener for the gRPC server. It keeps at most connectionsMax connections of l open. With TLS, up to
@@ -101,6 +107,11 @@ func (s *checkedStream) RecvMsg(m any) error {
 }
 
 func (s *checkedStream) SendMsg(m any) error {
+	if s.call.rights.Lasting {
+		if err := s.call.authorize(); err != nil {
+			return err
+		}
+	}
 	s.call.filter(nil, m)
 	return s.ServerStream.SendMsg(m)
 }

@@ -4041,7 +4041,7 @@ var File_controller_v1_reader_proto protoreflect.FileDescriptor
 
 const file_controller_v1_reader_proto_rawDesc = "" +
 	"\n" +
-	"\x1acontroller/v1/reader.proto\x12\x15quorate.controller.v1\x1a\x1econtroller/v1/error_code.proto\x1a\x1ccontroller/v1/security.proto\x1a\x1acontroller/v1/stream.proto\x1a\x18metadata/v1/damage.proto\x1a\x17metadata/v1/entry.proto\x1a\x16metadata/v1/loss.proto\x1a\x18metadata/v1/record.proto\x1a\x1ametadata/v1/security.proto\"V\n" +
+	"\x1acontroller/v1/reader.proto\x12\x15quorate.controller.v1\x1a\x1econtroller/v1/error_code.proto\x1a\x1ccontroller/v1/security.proto\x1a\x1acontroller/v1/stream.proto\x1a\x19controller/v1/watch.proto\x1a\x18metadata/v1/damage.proto\x1a\x17metadata/v1/entry.proto\x1a\x16metadata/v1/loss.proto\x1a\x18metadata/v1/record.proto\x1a\x1ametadata/v1/security.proto\"V\n" +
 	"\vReadOptions\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\bR\x05local\x12\"\n" +
 	"\n" +
@@ -4351,7 +4351,7 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"\x15CONFIG_SOURCE_CLUSTER\x10\x03\x12\x18\n" +
 	"\x14CONFIG_SOURCE_STATIC\x10\x04\x12\x19\n" +
 	"\x15CONFIG_SOURCE_DEFAULT\x10\x05\x12\x17\n" +
-	"\x13CONFIG_SOURCE_GROUP\x10\b2\xb2\f\n" +
+	"\x13CONFIG_SOURCE_GROUP\x10\b2\x88\r\n" +
 	"\tReaderApi\x12o\n" +
 	"\x0eDescribeTopics\x12,.quorate.controller.v1.DescribeTopicsRequest\x1a-.quorate.controller.v1.DescribeTopicsResponse0\x01\x12d\n" +
 	"\vListBrokers\x12).quorate.controller.v1.ListBrokersRequest\x1a*.quorate.controller.v1.ListBrokersResponse\x12v\n" +
@@ -4361,7 +4361,8 @@ const file_controller_v1_reader_proto_rawDesc = "" +
 	"\rListDeletions\x12+.quorate.controller.v1.ListDeletionsRequest\x1a,.quorate.controller.v1.ListDeletionsResponse\x12^\n" +
 	"\tCheckStop\x12'.quorate.controller.v1.CheckStopRequest\x1a(.quorate.controller.v1.CheckStopResponse\x12Z\n" +
 	"\aReadLog\x12%.quorate.controller.v1.ReadLogRequest\x1a&.quorate.controller.v1.ReadLogResponse0\x01\x12f\n" +
-	"\vReadHistory\x12).quorate.controller.v1.ReadHistoryRequest\x1a*.quorate.controller.v1.ReadHistoryResponse0\x01\x12`\n" +
+	"\vReadHistory\x12).quorate.controller.v1.ReadHistoryRequest\x1a*.quorate.controller.v1.ReadHistoryResponse0\x01\x12T\n" +
+	"\x05Watch\x12#.quorate.controller.v1.WatchRequest\x1a$.quorate.controller.v1.WatchResponse0\x01\x12`\n" +
 	"\tDumpImage\x12'.quorate.controller.v1.DumpImageRequest\x1a(.quorate.controller.v1.DumpImageResponse0\x01\x12a\n" +
 	"\n" +
 	"NodeStatus\x12(.quorate.controller.v1.NodeStatusRequest\x1a).quorate.controller.v1.NodeStatusResponse\x12g\n" +
@@ -4463,6 +4464,8 @@ var file_controller_v1_reader_proto_goTypes = []any{
 	(v1.ScramMechanism)(0),            // 75: quorate.metadata.v1.ScramMechanism
 	(v1.AclOperation)(0),              // 76: quorate.metadata.v1.AclOperation
 	(v1.AclResourceType)(0),           // 77: quorate.metadata.v1.AclResourceType
+	(*WatchRequest)(nil),              // 78: quorate.controller.v1.WatchRequest
+	(*WatchResponse)(nil),             // 79: quorate.controller.v1.WatchResponse
 }
 var file_controller_v1_reader_proto_depIdxs = []int32{
 	4,  // 0: quorate.controller.v1.DescribeTopicsRequest.options:type_name -> quorate.controller.v1.ReadOptions
@@ -4540,29 +4543,31 @@ var file_controller_v1_reader_proto_depIdxs = []int32{
 	18, // 72: quorate.controller.v1.ReaderApi.CheckStop:input_type -> quorate.controller.v1.CheckStopRequest
 	21, // 73: quorate.controller.v1.ReaderApi.ReadLog:input_type -> quorate.controller.v1.ReadLogRequest
 	24, // 74: quorate.controller.v1.ReaderApi.ReadHistory:input_type -> quorate.controller.v1.ReadHistoryRequest
-	43, // 75: quorate.controller.v1.ReaderApi.DumpImage:input_type -> quorate.controller.v1.DumpImageRequest
-	45, // 76: quorate.controller.v1.ReaderApi.NodeStatus:input_type -> quorate.controller.v1.NodeStatusRequest
-	51, // 77: quorate.controller.v1.ReaderApi.WaitMetadata:input_type -> quorate.controller.v1.WaitMetadataRequest
-	53, // 78: quorate.controller.v1.ReaderApi.DescribeAcls:input_type -> quorate.controller.v1.DescribeAclsRequest
-	55, // 79: quorate.controller.v1.ReaderApi.ListUsers:input_type -> quorate.controller.v1.ListUsersRequest
-	58, // 80: quorate.controller.v1.ReaderApi.CheckAccess:input_type -> quorate.controller.v1.CheckAccessRequest
-	6,  // 81: quorate.controller.v1.ReaderApi.DescribeTopics:output_type -> quorate.controller.v1.DescribeTopicsResponse
-	33, // 82: quorate.controller.v1.ReaderApi.ListBrokers:output_type -> quorate.controller.v1.ListBrokersResponse
-	36, // 83: quorate.controller.v1.ReaderApi.ListReassignments:output_type -> quorate.controller.v1.ListReassignmentsResponse
-	40, // 84: quorate.controller.v1.ReaderApi.DescribeConfigs:output_type -> quorate.controller.v1.DescribeConfigsResponse
-	12, // 85: quorate.controller.v1.ReaderApi.DescribeFeatures:output_type -> quorate.controller.v1.DescribeFeaturesResponse
-	16, // 86: quorate.controller.v1.ReaderApi.ListDeletions:output_type -> quorate.controller.v1.ListDeletionsResponse
-	19, // 87: quorate.controller.v1.ReaderApi.CheckStop:output_type -> quorate.controller.v1.CheckStopResponse
-	22, // 88: quorate.controller.v1.ReaderApi.ReadLog:output_type -> quorate.controller.v1.ReadLogResponse
-	25, // 89: quorate.controller.v1.ReaderApi.ReadHistory:output_type -> quorate.controller.v1.ReadHistoryResponse
-	44, // 90: quorate.controller.v1.ReaderApi.DumpImage:output_type -> quorate.controller.v1.DumpImageResponse
-	46, // 91: quorate.controller.v1.ReaderApi.NodeStatus:output_type -> quorate.controller.v1.NodeStatusResponse
-	52, // 92: quorate.controller.v1.ReaderApi.WaitMetadata:output_type -> quorate.controller.v1.WaitMetadataResponse
-	54, // 93: quorate.controller.v1.ReaderApi.DescribeAcls:output_type -> quorate.controller.v1.DescribeAclsResponse
-	56, // 94: quorate.controller.v1.ReaderApi.ListUsers:output_type -> quorate.controller.v1.ListUsersResponse
-	59, // 95: quorate.controller.v1.ReaderApi.CheckAccess:output_type -> quorate.controller.v1.CheckAccessResponse
-	81, // [81:96] is the sub-list for method output_type
-	66, // [66:81] is the sub-list for method input_type
+	78, // 75: quorate.controller.v1.ReaderApi.Watch:input_type -> quorate.controller.v1.WatchRequest
+	43, // 76: quorate.controller.v1.ReaderApi.DumpImage:input_type -> quorate.controller.v1.DumpImageRequest
+	45, // 77: quorate.controller.v1.ReaderApi.NodeStatus:input_type -> quorate.controller.v1.NodeStatusRequest
+	51, // 78: quorate.controller.v1.ReaderApi.WaitMetadata:input_type -> quorate.controller.v1.WaitMetadataRequest
+	53, // 79: quorate.controller.v1.ReaderApi.DescribeAcls:input_type -> quorate.controller.v1.DescribeAclsRequest
+	55, // 80: quorate.controller.v1.ReaderApi.ListUsers:input_type -> quorate.controller.v1.ListUsersRequest
+	58, // 81: quorate.controller.v1.ReaderApi.CheckAccess:input_type -> quorate.controller.v1.CheckAccessRequest
+	6,  // 82: quorate.controller.v1.ReaderApi.DescribeTopics:output_type -> quorate.controller.v1.DescribeTopicsResponse
+	33, // 83: quorate.controller.v1.ReaderApi.ListBrokers:output_type -> quorate.controller.v1.ListBrokersResponse
+	36, // 84: quorate.controller.v1.ReaderApi.ListReassignments:output_type -> quorate.controller.v1.ListReassignmentsResponse
+	40, // 85: quorate.controller.v1.ReaderApi.DescribeConfigs:output_type -> quorate.controller.v1.DescribeConfigsResponse
+	12, // 86: quorate.controller.v1.ReaderApi.DescribeFeatures:output_type -> quorate.controller.v1.DescribeFeaturesResponse
+	16, // 87: quorate.controller.v1.ReaderApi.ListDeletions:output_type -> quorate.controller.v1.ListDeletionsResponse
+	19, // 88: quorate.controller.v1.ReaderApi.CheckStop:output_type -> quorate.controller.v1.CheckStopResponse
+	22, // 89: quorate.controller.v1.ReaderApi.ReadLog:output_type -> quorate.controller.v1.ReadLogResponse
+	25, // 90: quorate.controller.v1.ReaderApi.ReadHistory:output_type -> quorate.controller.v1.ReadHistoryResponse
+	79, // 91: quorate.controller.v1.ReaderApi.Watch:output_type -> quorate.controller.v1.WatchResponse
+	44, // 92: quorate.controller.v1.ReaderApi.DumpImage:output_type -> quorate.controller.v1.DumpImageResponse
+	46, // 93: quorate.controller.v1.ReaderApi.NodeStatus:output_type -> quorate.controller.v1.NodeStatusResponse
+	52, // 94: quorate.controller.v1.ReaderApi.WaitMetadata:output_type -> quorate.controller.v1.WaitMetadataResponse
+	54, // 95: quorate.controller.v1.ReaderApi.DescribeAcls:output_type -> quorate.controller.v1.DescribeAclsResponse
+	56, // 96: quorate.controller.v1.ReaderApi.ListUsers:output_type -> quorate.controller.v1.ListUsersResponse
+	59, // 97: quorate.controller.v1.ReaderApi.CheckAccess:output_type -> quorate.controller.v1.CheckAccessResponse
+	82, // [82:98] is the sub-list for method output_type
+	66, // [66:82] is the sub-list for method input_type
 	66, // [66:66] is the sub-list for extension type_name
 	66, // [66:66] is the sub-list for extension extendee
 	0,  // [0:66] is the sub-list for field type_name
@@ -4576,6 +4581,7 @@ func file_controller_v1_reader_proto_init() {
 	file_controller_v1_error_code_proto_init()
 	file_controller_v1_security_proto_init()
 	file_controller_v1_stream_proto_init()
+	file_controller_v1_watch_proto_init()
 	file_controller_v1_reader_proto_msgTypes[0].OneofWrappers = []any{}
 	file_controller_v1_reader_proto_msgTypes[17].OneofWrappers = []any{}
 	file_controller_v1_reader_proto_msgTypes[21].OneofWrappers = []any{

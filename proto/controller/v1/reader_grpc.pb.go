@@ -30,6 +30,7 @@ const (
 	ReaderApi_CheckStop_FullMethodName         = "/quorate.controller.v1.ReaderApi/CheckStop"
 	ReaderApi_ReadLog_FullMethodName           = "/quorate.controller.v1.ReaderApi/ReadLog"
 	ReaderApi_ReadHistory_FullMethodName       = "/quorate.controller.v1.ReaderApi/ReadHistory"
+	ReaderApi_Watch_FullMethodName             = "/quorate.controller.v1.ReaderApi/Watch"
 	ReaderApi_DumpImage_FullMethodName         = "/quorate.controller.v1.ReaderApi/DumpImage"
 	ReaderApi_NodeStatus_FullMethodName        = "/quorate.controller.v1.ReaderApi/NodeStatus"
 	ReaderApi_WaitMetadata_FullMethodName      = "/quorate.controller.v1.ReaderApi/WaitMetadata"
@@ -58,6 +59,9 @@ type ReaderApiClient interface {
 	ReadLog(ctx context.Context, in *ReadLogRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadLogResponse], error)
 	// Returns the changes of one partition with their causes. Brokers store none.
 	ReadHistory(ctx context.Context, in *ReadHistoryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadHistoryResponse], error)
+	// Sends the brokers, topics and partitions, a marker, and then their changes. Every controller that has caught up
+	// serves it. Brokers do not.
+	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error)
 	DumpImage(ctx context.Context, in *DumpImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DumpImageResponse], error)
 	// Returns the state of this node and its view of the quorum. It returns immediately, even if there is no leader.
 	NodeStatus(ctx context.Context, in *NodeStatusRequest, opts ...grpc.CallOption) (*NodeStatusResponse, error)
@@ -196,9 +200,28 @@ func (c *readerApiClient) ReadHistory(ctx context.Context, in *ReadHistoryReques
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type ReaderApi_ReadHistoryClient = grpc.ServerStreamingClient[ReadHistoryResponse]
 
+func (c *readerApiClient) Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &ReaderApi_ServiceDesc.Streams[3], ReaderApi_Watch_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[WatchRequest, WatchResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ReaderApi_WatchClient = grpc.ServerStreamingClient[WatchResponse]
+
 func (c *readerApiClient) DumpImage(ctx context.Context, in *DumpImageRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DumpImageResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &ReaderApi_ServiceDesc.Streams[3], ReaderApi_DumpImage_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &ReaderApi_ServiceDesc.Streams[4], ReaderApi_DumpImage_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +260,7 @@ func (c *readerApiClient) WaitMetadata(ctx context.Context, in *WaitMetadataRequ
 
 func (c *readerApiClient) DescribeAcls(ctx context.Context, in *DescribeAclsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DescribeAclsResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &ReaderApi_ServiceDesc.Streams[4], ReaderApi_DescribeAcls_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &ReaderApi_ServiceDesc.Streams[5], ReaderApi_DescribeAcls_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -256,7 +279,7 @@ type ReaderApi_DescribeAclsClient = grpc.ServerStreamingClient[DescribeAclsRespo
 
 func (c *readerApiClient) ListUsers(ctx context.Context, in *ListUsersRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListUsersResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &ReaderApi_ServiceDesc.Streams[5], ReaderApi_ListUsers_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &ReaderApi_ServiceDesc.Streams[6], ReaderApi_ListUsers_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -303,6 +326,9 @@ type ReaderApiServer interface {
 	ReadLog(*ReadLogRequest, grpc.ServerStreamingServer[ReadLogResponse]) error
 	// Returns the changes of one partition with their causes. Brokers store none.
 	ReadHistory(*ReadHistoryRequest, grpc.ServerStreamingServer[ReadHistoryResponse]) error
+	// Sends the brokers, topics and partitions, a marker, and then their changes. Every controller that has caught up
+	// serves it. Brokers do not.
+	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchResponse]) error
 	DumpImage(*DumpImageRequest, grpc.ServerStreamingServer[DumpImageResponse]) error
 	// Returns the state of this node and its view of the quorum. It returns immediately, even if there is no leader.
 	NodeStatus(context.Context, *NodeStatusRequest) (*NodeStatusResponse, error)
@@ -350,6 +376,9 @@ func (UnimplementedReaderApiServer) ReadLog(*ReadLogRequest, grpc.ServerStreamin
 }
 func (UnimplementedReaderApiServer) ReadHistory(*ReadHistoryRequest, grpc.ServerStreamingServer[ReadHistoryResponse]) error {
 	return status.Error(codes.Unimplemented, "method ReadHistory not implemented")
+}
+func (UnimplementedReaderApiServer) Watch(*WatchRequest, grpc.ServerStreamingServer[WatchResponse]) error {
+	return status.Error(codes.Unimplemented, "method Watch not implemented")
 }
 func (UnimplementedReaderApiServer) DumpImage(*DumpImageRequest, grpc.ServerStreamingServer[DumpImageResponse]) error {
 	return status.Error(codes.Unimplemented, "method DumpImage not implemented")
@@ -531,6 +560,17 @@ func _ReaderApi_ReadHistory_Handler(srv interface{}, stream grpc.ServerStream) e
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type ReaderApi_ReadHistoryServer = grpc.ServerStreamingServer[ReadHistoryResponse]
 
+func _ReaderApi_Watch_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(WatchRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(ReaderApiServer).Watch(m, &grpc.GenericServerStream[WatchRequest, WatchResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type ReaderApi_WatchServer = grpc.ServerStreamingServer[WatchResponse]
+
 func _ReaderApi_DumpImage_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(DumpImageRequest)
 	if err := stream.RecvMsg(m); err != nil {
@@ -676,6 +716,11 @@ var ReaderApi_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "ReadHistory",
 			Handler:       _ReaderApi_ReadHistory_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "Watch",
+			Handler:       _ReaderApi_Watch_Handler,
 			ServerStreams: true,
 		},
 		{

@@ -24,12 +24,15 @@ const (
 )
 
 type FollowRequest struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	ClusterId string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	BrokerId  int32                  `protobuf:"varint,2,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
-	// Last metadata offset of the follower. The stream continues after it. -1: from the beginning.
-	MetadataOffset int64  `protobuf:"varint,3,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
-	Chain          uint64 `protobuf:"fixed64,4,opt,name=chain,proto3" json:"chain,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty: any cluster.
+	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// At least 0.
+	BrokerId int32 `protobuf:"varint,2,opt,name=broker_id,json=brokerId,proto3" json:"broker_id,omitempty"`
+	// Last metadata offset of the follower. The stream continues after it. -1, or 0 without a chain: from the beginning.
+	MetadataOffset int64 `protobuf:"varint,3,opt,name=metadata_offset,json=metadataOffset,proto3" json:"metadata_offset,omitempty"`
+	// Checksum chain at metadata_offset. 0: not known, and not compared.
+	Chain uint64 `protobuf:"fixed64,4,opt,name=chain,proto3" json:"chain,omitempty"`
 	// Lineage of metadata_offset, or the highest lineage that the follower has ever accepted if that is higher.
 	Lineage       int32 `protobuf:"varint,20,opt,name=lineage,proto3" json:"lineage,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -264,8 +267,10 @@ type EntryFrame struct {
 	// Raft index and term, for logs and debugging.
 	RaftIndex       uint64 `protobuf:"varint,5,opt,name=raft_index,json=raftIndex,proto3" json:"raft_index,omitempty"`
 	ControllerEpoch uint64 `protobuf:"varint,6,opt,name=controller_epoch,json=controllerEpoch,proto3" json:"controller_epoch,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Set by Observe if secret fields were replaced. The chain is then not the hash of the entry.
+	Masked        bool `protobuf:"varint,7,opt,name=masked,proto3" json:"masked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EntryFrame) Reset() {
@@ -340,6 +345,13 @@ func (x *EntryFrame) GetControllerEpoch() uint64 {
 	return 0
 }
 
+func (x *EntryFrame) GetMasked() bool {
+	if x != nil {
+		return x.Masked
+	}
+	return false
+}
+
 // StreamPosition is the first message of every stream. An idle stream sends it every 100 ms.
 type StreamPosition struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -349,6 +361,8 @@ type StreamPosition struct {
 	// Id of the node that serves the stream, and the active controller if that node knows one.
 	NodeId           int32             `protobuf:"varint,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	ActiveController *ActiveController `protobuf:"bytes,5,opt,name=active_controller,json=activeController,proto3,oneof" json:"active_controller,omitempty"`
+	// Set by Observe.
+	ClusterId string `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// Lineage of the image. Offsets and chains can be compared only within one lineage.
 	Lineage       int32 `protobuf:"varint,20,opt,name=lineage,proto3" json:"lineage,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -420,6 +434,13 @@ func (x *StreamPosition) GetActiveController() *ActiveController {
 	return nil
 }
 
+func (x *StreamPosition) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
 func (x *StreamPosition) GetLineage() int32 {
 	if x != nil {
 		return x.Lineage
@@ -446,7 +467,7 @@ const file_controller_v1_stream_proto_rawDesc = "" +
 	"\x05frame\"6\n" +
 	"\fSnapshotPart\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\bR\x04last\"\xbd\x01\n" +
+	"\x04last\x18\x02 \x01(\bR\x04last\"\xd5\x01\n" +
 	"\n" +
 	"EntryFrame\x12\x14\n" +
 	"\x05entry\x18\x01 \x01(\fR\x05entry\x12\x1f\n" +
@@ -456,17 +477,21 @@ const file_controller_v1_stream_proto_rawDesc = "" +
 	"\x05chain\x18\x04 \x01(\x06R\x05chain\x12\x1d\n" +
 	"\n" +
 	"raft_index\x18\x05 \x01(\x04R\traftIndex\x12)\n" +
-	"\x10controller_epoch\x18\x06 \x01(\x04R\x0fcontrollerEpoch\"\x9e\x02\n" +
+	"\x10controller_epoch\x18\x06 \x01(\x04R\x0fcontrollerEpoch\x12\x16\n" +
+	"\x06masked\x18\a \x01(\bR\x06masked\"\xbd\x02\n" +
 	"\x0eStreamPosition\x12'\n" +
 	"\x0fmetadata_offset\x18\x01 \x01(\x03R\x0emetadataOffset\x12\x14\n" +
 	"\x05chain\x18\x02 \x01(\x06R\x05chain\x12)\n" +
 	"\x10controller_epoch\x18\x03 \x01(\x04R\x0fcontrollerEpoch\x12\x17\n" +
 	"\anode_id\x18\x04 \x01(\x05R\x06nodeId\x12Y\n" +
-	"\x11active_controller\x18\x05 \x01(\v2'.quorate.controller.v1.ActiveControllerH\x00R\x10activeController\x88\x01\x01\x12\x18\n" +
+	"\x11active_controller\x18\x05 \x01(\v2'.quorate.controller.v1.ActiveControllerH\x00R\x10activeController\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x06 \x01(\tR\tclusterId\x12\x18\n" +
 	"\alineage\x18\x14 \x01(\x05R\alineageB\x14\n" +
-	"\x12_active_controller2f\n" +
+	"\x12_active_controller2\xbd\x01\n" +
 	"\x0eMetadataStream\x12T\n" +
-	"\x06Follow\x12$.quorate.controller.v1.FollowRequest\x1a\".quorate.controller.v1.FollowFrame0\x01B=Z;github.com/quorate/quorate/proto/controller/v1;controllerpbb\x06proto3"
+	"\x06Follow\x12$.quorate.controller.v1.FollowRequest\x1a\".quorate.controller.v1.FollowFrame0\x01\x12U\n" +
+	"\aObserve\x12$.quorate.controller.v1.FollowRequest\x1a\".quorate.controller.v1.FollowFrame0\x01B=Z;github.com/quorate/quorate/proto/controller/v1;controllerpbb\x06proto3"
 
 var (
 	file_controller_v1_stream_proto_rawDescOnce sync.Once
@@ -495,9 +520,11 @@ var file_controller_v1_stream_proto_depIdxs = []int32{
 	4, // 2: quorate.controller.v1.FollowFrame.position:type_name -> quorate.controller.v1.StreamPosition
 	5, // 3: quorate.controller.v1.StreamPosition.active_controller:type_name -> quorate.controller.v1.ActiveController
 	0, // 4: quorate.controller.v1.MetadataStream.Follow:input_type -> quorate.controller.v1.FollowRequest
-	1, // 5: quorate.controller.v1.MetadataStream.Follow:output_type -> quorate.controller.v1.FollowFrame
-	5, // [5:6] is the sub-list for method output_type
-	4, // [4:5] is the sub-list for method input_type
+	0, // 5: quorate.controller.v1.MetadataStream.Observe:input_type -> quorate.controller.v1.FollowRequest
+	1, // 6: quorate.controller.v1.MetadataStream.Follow:output_type -> quorate.controller.v1.FollowFrame
+	1, // 7: quorate.controller.v1.MetadataStream.Observe:output_type -> quorate.controller.v1.FollowFrame
+	6, // [6:8] is the sub-list for method output_type
+	4, // [4:6] is the sub-list for method input_type
 	4, // [4:4] is the sub-list for extension type_name
 	4, // [4:4] is the sub-list for extension extendee
 	0, // [0:4] is the sub-list for field type_name

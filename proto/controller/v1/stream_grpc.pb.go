@@ -21,16 +21,19 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	MetadataStream_Follow_FullMethodName = "/quorate.controller.v1.MetadataStream/Follow"
+	MetadataStream_Follow_FullMethodName  = "/quorate.controller.v1.MetadataStream/Follow"
+	MetadataStream_Observe_FullMethodName = "/quorate.controller.v1.MetadataStream/Observe"
 )
 
 // MetadataStreamClient is the client API for MetadataStream service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// MetadataStream sends the metadata log to brokers.
+// MetadataStream sends the metadata log to brokers and observers.
 type MetadataStreamClient interface {
 	Follow(ctx context.Context, in *FollowRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[FollowFrame], error)
+	// Is like Follow, but needs only a user's rights. Each byte of a secret field is 0, and broker_id is ignored.
+	Observe(ctx context.Context, in *FollowRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[FollowFrame], error)
 }
 
 type metadataStreamClient struct {
@@ -60,13 +63,34 @@ func (c *metadataStreamClient) Follow(ctx context.Context, in *FollowRequest, op
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type MetadataStream_FollowClient = grpc.ServerStreamingClient[FollowFrame]
 
+func (c *metadataStreamClient) Observe(ctx context.Context, in *FollowRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[FollowFrame], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &MetadataStream_ServiceDesc.Streams[1], MetadataStream_Observe_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[FollowRequest, FollowFrame]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type MetadataStream_ObserveClient = grpc.ServerStreamingClient[FollowFrame]
+
 // MetadataStreamServer is the server API for MetadataStream service.
 // All implementations must embed UnimplementedMetadataStreamServer
 // for forward compatibility.
 //
-// MetadataStream sends the metadata log to brokers.
+// MetadataStream sends the metadata log to brokers and observers.
 type MetadataStreamServer interface {
 	Follow(*FollowRequest, grpc.ServerStreamingServer[FollowFrame]) error
+	// Is like Follow, but needs only a user's rights. Each byte of a secret field is 0, and broker_id is ignored.
+	Observe(*FollowRequest, grpc.ServerStreamingServer[FollowFrame]) error
 	mustEmbedUnimplementedMetadataStreamServer()
 }
 
@@ -79,6 +103,9 @@ type UnimplementedMetadataStreamServer struct{}
 
 func (UnimplementedMetadataStreamServer) Follow(*FollowRequest, grpc.ServerStreamingServer[FollowFrame]) error {
 	return status.Error(codes.Unimplemented, "method Follow not implemented")
+}
+func (UnimplementedMetadataStreamServer) Observe(*FollowRequest, grpc.ServerStreamingServer[FollowFrame]) error {
+	return status.Error(codes.Unimplemented, "method Observe not implemented")
 }
 func (UnimplementedMetadataStreamServer) mustEmbedUnimplementedMetadataStreamServer() {}
 func (UnimplementedMetadataStreamServer) testEmbeddedByValue()                        {}
@@ -112,6 +139,17 @@ func _MetadataStream_Follow_Handler(srv interface{}, stream grpc.ServerStream) e
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type MetadataStream_FollowServer = grpc.ServerStreamingServer[FollowFrame]
 
+func _MetadataStream_Observe_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(FollowRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(MetadataStreamServer).Observe(m, &grpc.GenericServerStream[FollowRequest, FollowFrame]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type MetadataStream_ObserveServer = grpc.ServerStreamingServer[FollowFrame]
+
 // MetadataStream_ServiceDesc is the grpc.ServiceDesc for MetadataStream service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -123,6 +161,11 @@ var MetadataStream_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Follow",
 			Handler:       _MetadataStream_Follow_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "Observe",
+			Handler:       _MetadataStream_Observe_Handler,
 			ServerStreams: true,
 		},
 	},

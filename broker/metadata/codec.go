@@ -15,6 +15,12 @@ import (
 // change. ReplayEntry fails if the entry does not directly follow the image, or if the checksum chains differ.
 // Different chains mean that this broker or the controller has wrong metadata.
 func ReplayEntry(at *image.Image, f *controllerpb.EntryFrame) (*image.Image, error) {
+	return replayEntry(at, f, false)
+}
+
+// replayEntry implements ReplayEntry. The chain after an entry whose secrets are masked cannot be computed, so it is taken
+// from the frame. The next entry confirms it.
+func replayEntry(at *image.Image, f *controllerpb.EntryFrame, masked bool) (*image.Image, error) {
 	entry, err := record.ScanEntry(f.Entry)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrLogBroken, err)
@@ -27,6 +33,9 @@ func ReplayEntry(at *image.Image, f *controllerpb.EntryFrame) (*image.Image, err
 		return nil, fmt.Errorf("%w: at offset %d this broker has chain %v, but the next entry is based on %v", ErrDiverged, at.Offset(), at.Chain(), entry.Chain)
 	}
 	chain := record.ChainAfter(f.Entry)
+	if masked {
+		chain = image.Chain(f.Chain)
+	}
 	if stated := image.Chain(f.Chain); chain != stated {
 		return nil, fmt.Errorf("%w: entry at offset %d has chain %v, but its frame has %v", ErrLogBroken, base, chain, stated)
 	}
@@ -46,7 +55,7 @@ func readSnapshot(r io.Reader, clusterID string) (*image.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	if header.ClusterId != clusterID {
+	if clusterID != "" && header.ClusterId != clusterID {
 		return nil, fmt.Errorf("metadata: snapshot of cluster %q, this broker belongs to %q", header.ClusterId, clusterID)
 	}
 	return im, nil

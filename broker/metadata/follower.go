@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,12 +78,18 @@ type Follower struct {
 	foreign  map[string]bool
 	isUp     bool
 	failures *loglimit.Logger
+	// acceptsMasked is set for an observer, whose entries have no secrets.
+	acceptsMasked bool
+	// entry is the entry that has led to the newest image, during the call of taken. It is nil for a snapshot.
+	entry *controllerpb.EntryFrame
 }
 
-// Config configures a Follower.
+// Config configures a Follower. Only Controllers is required.
 type Config struct {
+	// ClusterID is the broker's cluster. Empty means any cluster.
 	ClusterID string
-	ID        image.BrokerID
+	// ID is the broker's id, at least 0. A program that is not a broker uses [Watch].
+	ID image.BrokerID
 	// Controllers are the configured GRPC addresses of controllers.
 	Controllers []string
 	// Taken is called with each new image, on the follower's goroutine. It must not block.
@@ -97,7 +104,10 @@ type Config struct {
 
 // New returns a follower that does not run yet.
 func New(cfg Config, open Open) *Follower {
-	now, log := cfg.Now, cfg.Logger
+	now, log := cfg.Now, cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if now == nil {
+		now = env.OS("").Now
+	}
 	fo := &Follower{
 		clusterID: cfg.ClusterID, id: cfg.ID, addresses: cfg.Controllers, open: open,
 		taken: cfg.Taken, caughtUp: cfg.CaughtUp,
@@ -192,9 +202,15 @@ func (h *quorumState) activeAddress() string {
 }
 
 // Run follows the metadata log. least is the highest position that the broker has ever applied. Run returns when ctx
-// ends. It returns an error if this version of the program cannot read an entry, or if all configured controllers
-// belong to another cluster.
+// ends. It returns an error if the configuration is invalid, if this version of the program cannot read an entry, or if
+// all configured controllers belong to another cluster.
 func (fo *Follower) Run(ctx context.Context, least image.Position) error {
+	switch {
+	case fo.id < 0:
+		return fmt.Errorf("metadata: Config.ID is %d, but a broker id is at least 0: a program that is not a broker uses Watch", fo.id)
+	case len(fo.addresses) == 0:
+		return errors.New("metadata: Config.Controllers is empty; name at least one host:port")
+	}
 	fo.least, fo.applied = least, least
 	backoff := followBackoffMin
 	for ctx.Err() == nil {
@@ -215,6 +231,10 @@ func (fo *Follower) Run(ctx context.Context, least image.Position) error {
 		}
 		if err = fo.judgeCluster(address, err); isFatal(err) {
 			return err
+		}
+		if errors.Is(err, errNotActive) {
+			fo.cands.failed(true)
+			continue
 		}
 		fo.cands.failed(useful)
 		if useful {

@@ -12,7 +12,12 @@ import (
 
 // Via returns a function that opens metadata streams through the connections of a client. It refuses controllers of
 // another quorum than the one that the client uses.
-func Via(c *client.Client) Open {
+func Via(c *client.Client) Open { return via(c, controllerpb.MetadataStreamClient.Follow) }
+
+// streamMethod is Follow or Observe.
+type streamMethod func(controllerpb.MetadataStreamClient, context.Context, *controllerpb.FollowRequest, ...grpc.CallOption) (grpc.ServerStreamingClient[controllerpb.FollowFrame], error)
+
+func via(c *client.Client, method streamMethod) Open {
 	return func(ctx context.Context, address string, r *controllerpb.FollowRequest) (Stream, error) {
 		if err := c.CheckQuorum(ctx, address); err != nil {
 			return nil, err
@@ -22,7 +27,7 @@ func Via(c *client.Client) Open {
 			return nil, err
 		}
 		ctx, cancel := context.WithCancel(ctx)
-		s, err := controllerpb.NewMetadataStreamClient(conn).Follow(ctx, r)
+		s, err := method(controllerpb.NewMetadataStreamClient(conn), ctx, r)
 		if err != nil {
 			cancel()
 			return nil, err

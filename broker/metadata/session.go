@@ -188,7 +188,7 @@ func (fw *session) takePosition(p *controllerpb.StreamPosition) error {
 // takeEntry applies one entry to the image.
 func (fw *session) takeEntry(f *controllerpb.EntryFrame) error {
 	at := fw.fo.image()
-	next, err := ReplayEntry(at, f)
+	next, err := replayEntry(at, f, fw.fo.acceptsMasked && f.Masked)
 	if err != nil {
 		return fmt.Errorf("%w (raft index %d, from %s)", err, f.RaftIndex, fw.address)
 	}
@@ -196,7 +196,9 @@ func (fw *session) takeEntry(f *controllerpb.EntryFrame) error {
 		return fmt.Errorf("%w: this broker has applied %v, but the log of %s has another entry there", ErrDiverged, applied, fw.address)
 	}
 	fw.fo.diverged.Store(nil)
+	fw.fo.entry = f
 	fw.fo.put(next)
+	fw.fo.entry = nil
 	return nil
 }
 
@@ -256,14 +258,18 @@ func (fo *Follower) put(im *image.Image) {
 	fo.im.Store(im)
 	fo.metrics.followed.Set(float64(im.Offset()))
 	fo.broken.Store(nil)
-	fo.taken(im)
+	if fo.taken != nil {
+		fo.taken(im)
+	}
 	fo.checkUp()
 }
 
 func (fo *Follower) checkUp() {
 	if fo.begun && !fo.isUp && fo.image().Position().Compare(fo.least) >= 0 {
 		fo.isUp = true
-		fo.caughtUp()
+		if fo.caughtUp != nil {
+			fo.caughtUp()
+		}
 	}
 }
 

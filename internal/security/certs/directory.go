@@ -1,7 +1,9 @@
 package certs
 
 import (
+	"crypto/rand"
 	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"path/filepath"
 	"time"
@@ -15,6 +17,9 @@ type Directory string
 
 // Trust returns the path of the CA's certificate, for ssl.truststore.location.
 func (d Directory) Trust() string { return filepath.Join(string(d), "ca.pem") }
+
+// BrowserTrust returns the path of the CA's certificate for browsers. Only a CA for loopback addresses has one.
+func (d Directory) BrowserTrust() string { return filepath.Join(string(d), "ca-browser.pem") }
 
 // Key returns the path of the CA's private key. No node needs it.
 func (d Directory) Key() string { return filepath.Join(string(d), "ca.key") }
@@ -31,7 +36,40 @@ func (d Directory) Keystore(r Request) string {
 }
 
 // Init creates a CA with an empty revocation list, unless the directory already contains a CA's certificate.
+// A CA for loopback addresses gets a second certificate for browsers, also if an earlier release has created it.
 func (d Directory) Init(fs env.FS, r AuthorityRequest) (created bool, err error) {
+	if created, err = d.create(fs, r); err == nil && r.LoopbackOnly {
+		err = d.splitForBrowsers(fs)
+	}
+	return created, err
+}
+
+// splitForBrowsers moves a CA's certificate with constraints for IP addresses to BrowserTrust. Trust gets the same name and
+// key without these constraints, because BoringSSL refuses them, and gRPC uses it for Python, Ruby, PHP and C++. Such
+// programs trust the CA for one cluster, but a browser trusts it for every site.
+func (d Directory) splitForBrowsers(fs env.FS) error {
+	a, err := d.readAuthority(fs, d.Trust())
+	if err != nil || len(a.Certificate.PermittedIPRanges) == 0 {
+		return err
+	}
+	template := *a.Certificate
+	template.PermittedIPRanges, template.SerialNumber = nil, nil
+	der, err := x509.CreateCertificate(rand.Reader, &template, &template, a.key().Public(), a.key())
+	if err != nil {
+		return err
+	}
+	old, err := readFile(fs, d.Trust(), false)
+	if err != nil {
+		return err
+	}
+	if err := env.WriteFileAtomic(fs, d.BrowserTrust(), a.CertificatePEM(), 0o600); err != nil {
+		return err
+	}
+	_, otherCAs := pem.Decode(old)
+	return env.WriteFileAtomic(fs, d.Trust(), append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), otherCAs...), 0o600)
+}
+
+func (d Directory) create(fs env.FS, r AuthorityRequest) (created bool, err error) {
 	if exists, err := env.Exists(fs, d.Trust()); exists || err != nil {
 		return false, err
 	}
@@ -60,9 +98,16 @@ func (d Directory) Init(fs env.FS, r AuthorityRequest) (created bool, err error)
 	return true, nil
 }
 
-// Authority reads the CA.
+// Authority reads the CA. If it has a certificate for browsers, it issues only what their constraints permit.
 func (d Directory) Authority(fs env.FS) (*Authority, error) {
-	certificate, err := readFile(fs, d.Trust(), false)
+	if a, err := d.readAuthority(fs, d.BrowserTrust()); err == nil {
+		return a, nil
+	}
+	return d.readAuthority(fs, d.Trust())
+}
+
+func (d Directory) readAuthority(fs env.FS, path string) (*Authority, error) {
+	certificate, err := readFile(fs, path, false)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/cmd/quorate/node"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/panics"
@@ -81,12 +83,22 @@ func (a *app) server(ctx context.Context, f *serverFlags, logger *slog.Logger, l
 	ignoreBrokenPipe()
 	reload := make(chan struct{}, 1)
 	defer handleNodeSignals(logger, a.stderr, f.logFormat == "json", reload)()
-	return node.Run(ctx, node.RunOptions{
-		MakePrivate: env.MakePrivate, Panics: panics.NewCatcher(logger, e.Now),
-
-		Config: cfg, Env: e, Logger: logger, LogLevel: level, Version: version(), Parent: a.variable(node.ParentVariable), Stderr: a.stderr, Exit: os.Exit,
-		Explain: func(err error) error { return explain(err) }, Reload: reload,
-	})
+	process, release, err := node.RunOptions{
+		Env: e, MakePrivate: env.MakePrivate, Panics: panics.NewCatcher(logger, e.Now), Version: version(), Parent: a.variable(node.ParentVariable),
+		Stderr: a.stderr, Exit: os.Exit, Explain: func(err error) error { return explain(err) }, Reload: reload,
+	}.Context(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	n, err := quorate.Start(process, cfg.Given(), quorate.Options{Logger: logger, LogLevel: level})
+	if err == nil {
+		return n.Wait()
+	}
+	if process.Err() != nil && errors.Is(err, process.Err()) {
+		return nil // stopped during the start
+	}
+	return err
 }
 
 // variable returns the value of an environment variable, or "" if it is not set.

@@ -29,7 +29,9 @@ var bands = []band{
 	{"cmd/quorate", 59, both},
 	{"cmd/quorate/dev", 55, both},
 	{"cmd/quorate/node", 54, both},
+	{".", 53, both},
 	{"cmd/quorate/console", 52, both},
+	{"internal/node", 51, both},
 	{"cmd/quorate/inspect", 50, both},
 	{"quorum", 49, quorum},
 	{"quorum/recovery", 45, quorum},
@@ -68,6 +70,7 @@ var bands = []band{
 	{"internal/security", 13, both},
 	{"fsm/snapshot", 15, both},
 	{"internal/security/certs", 16, both},
+	{"internal/datadir", 12, both},
 	{"internal/protocol", 12, both},
 	{"internal/logend", 12, both},
 	{"fsm/image", 10, both},
@@ -119,7 +122,7 @@ var homes = map[string][]string{
 	"go.etcd.io/bbolt":                  {"quorum"},
 	"github.com/spf13/cobra":            {"cmd/quorate"},
 	"github.com/anishathalye/porcupine": {"internal/chaos"},
-	"github.com/magiconair/properties":  {"cmd/quorate/node"},
+	"github.com/magiconair/properties":  {"internal/node", "internal/datadir"},
 	// The commands for groups and transactions are clients of the brokers, because the controllers do not store these.
 	// Package chaos checks clusters as a client.
 	"github.com/twmb/franz-go": {"broker", "proto/controller/v1", "cmd/quorate", "internal/chaos"},

@@ -27,7 +27,7 @@ func TestPackageDocs(t *testing.T) {
 		if f.ast.Doc == nil {
 			continue
 		}
-		if !strings.HasSuffix(f.path, "/doc.go") {
+		if filepath.Base(f.path) != "doc.go" {
 			t.Errorf("%s: the package comment must be in doc.go", f.path)
 		}
 		comment[f.pkg] = f.ast.Doc.Text()

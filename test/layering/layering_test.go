@@ -52,7 +52,7 @@ func checkImport(t *testing.T, f *sourceFile, from band, imp string) {
 			t.Errorf("%s: %s may not import %s; only %s may", f.path, f.pkg, imp, strings.Join(allowed, ", "))
 		}
 	}
-	to, ours := strings.CutPrefix(imp, module)
+	to, ours := relative(imp)
 	if !ours || to == f.pkg {
 		return
 	}

@@ -16,7 +16,7 @@ var metricName = regexp.MustCompile(`quorate_[a-z_]+[a-z]`)
 func TestDocumentsNameMetricsThatExist(t *testing.T) {
 	root := filepath.Join("..", "..")
 	var code strings.Builder
-	for _, dir := range []string{"quorum", "broker", "cmd"} {
+	for _, dir := range []string{"quorum", "broker", "cmd", "internal"} {
 		err := filepath.WalkDir(filepath.Join(root, dir), func(path string, d os.DirEntry, err error) error {
 			if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err

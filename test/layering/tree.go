@@ -157,3 +157,9 @@ func parse(dir, name string) (*sourceFile, error) {
 func forTests(pkg string) bool {
 	return strings.HasPrefix(pkg, "test/") || strings.HasSuffix(path.Base(pkg), "test")
 }
+
+// relative returns the directory of an imported package. ours is false for the packages of other modules.
+func relative(importPath string) (pkg string, ours bool) {
+	pkg, ours = strings.CutPrefix(importPath+"/", module)
+	return path.Clean(pkg), ours
+}

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/cmd/quorate/node"
+	"github.com/quorate/quorate/internal/node"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/quorate/quorate/cmd/quorate/node"
 	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env/faultenv"
+	"github.com/quorate/quorate/internal/node"
 )
 
 const (

@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorate/quorate/cmd/quorate/node"
 	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
+	"github.com/quorate/quorate/internal/node"
 )
 
 var _ chaos.Cluster = (*Cluster)(nil)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"path"
@@ -13,10 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorate/quorate/cmd/quorate/node"
+	"github.com/quorate/quorate"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
+	"github.com/quorate/quorate/internal/node"
 	"github.com/quorate/quorate/quorum/raftnode/simstorage"
 )
 
@@ -86,10 +86,14 @@ func (m *member) start() error {
 	}}
 	go func() {
 		defer close(p.done)
-		err := node.Run(ctx, node.RunOptions{
-			Config: m.config, Env: e, Logger: logger, Version: "quoratetest", Stderr: io.Discard,
-			Exit: func(int) { m.vanish(p) },
-		})
+		n, err := quorate.Start(node.Adjust(ctx, func(o *node.RunOptions) {
+			o.Env, o.Version, o.Panics, o.MakePrivate, o.Fatal = e, "quoratetest", nil, nil, func(error) { m.vanish(p) }
+		}), m.config.Given(), quorate.Options{Logger: logger})
+		if err == nil {
+			err = n.Wait()
+		} else if errors.Is(err, context.Canceled) {
+			err = nil // stopped during the start
+		}
 		if ctx.Err() == nil {
 			logger.Error("the node has ended", "error", err)
 			m.vanish(p)

@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"strings"
 
-	"github.com/quorate/quorate/cmd/quorate/node"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env/faultenv"
+	"github.com/quorate/quorate/internal/node"
 )
 
 // settings are the values that differ from the defaults of a server, because the cluster is small and its clients

@@ -10,8 +10,10 @@
 //
 // # Usage
 //
-//	node, err := quorum.New(cfg) // only checks the configuration
-//	err = node.Run(ctx)          // blocks until the context ends or the node fails
+//	err := quorum.Format(dir, quorum.Identity{ClusterID: id, NodeID: 1}, voters) // once
+//	node, err := quorum.New(quorum.Config{DataDir: dir, GRPCAddress: a, RaftAddress: b})
+//	go func() { ended <- node.Run(ctx) }() // until the context ends or the node fails
+//	err = node.WaitReady(ctx)
 //
 // # Guarantees
 //
@@ -20,6 +22,7 @@
 //     has applied this entry, and so everything before it.
 //   - A controller whose claim has ended can never commit a change. Each entry contains the claim under which it was
 //     decided, and every replica ignores entries of former claims.
+//   - A fault never ends the process. The node leaves the quorum, and Run returns the error.
 //   - Reads return only committed data.
 //   - When leadership ends, decisions that were not proposed are dropped. Callers get NOT_CONTROLLER if their change is
 //     certainly not in the log. Otherwise the error reports that the outcome is unknown.

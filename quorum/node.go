@@ -8,12 +8,10 @@ import (
 	"io"
 	"net"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
@@ -23,6 +21,7 @@ import (
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/fsm/snapshot"
 	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/datadir"
 	"github.com/quorate/quorate/internal/reader"
 	"github.com/quorate/quorate/internal/security/gate"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
@@ -51,7 +50,10 @@ const stalledText = "a read or write of the Raft log does not return: check whet
 
 // Node is a controller. Create it with New. It works while Run runs.
 type Node struct {
-	cfg         Config
+	cfg  Config
+	life *life
+	// managed reports whether the node has read its identity from the directory, and must lock it.
+	managed     bool
 	metrics     Metrics
 	connections client.Connections
 	fsm         *machine
@@ -84,33 +86,40 @@ type Node struct {
 	open atomic.Bool
 }
 
-// New checks the configuration and does nothing else.
+// New checks the configuration, and reads the identity of a managed directory. It opens and changes nothing.
 func New(cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	managed := cfg.managed()
+	if managed {
+		if err := cfg.identify(); err != nil {
+			return nil, err
+		}
+	}
+	setDefault(&cfg.IncarnationID, image.UUID(raftnode.NewIncarnation()))
+	n := &Node{cfg: cfg, life: newLife(), managed: managed, replaying: make(chan struct{}, replaysMax), members: memberList{lock: make(chan struct{}, 1)}}
 	machineConfig := fsm.DefaultConfig()
-	machineConfig.ClusterID, machineConfig.Logger, machineConfig.OnHalt = cfg.ClusterID, cfg.Logger, cfg.Fatal
+	machineConfig.ClusterID, machineConfig.Logger, machineConfig.OnHalt = cfg.ClusterID, cfg.Logger, n.fatal
 	machineConfig.VerifyEvery = cfg.VerifyEvery
 	inner, err := fsm.New(machineConfig)
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, fsm: &machine{FSM: inner}, replaying: make(chan struct{}, replaysMax), members: memberList{lock: make(chan struct{}, 1)}}
-	n.compared = make(chan struct{})
+	n.fsm, n.compared = &machine{FSM: inner}, make(chan struct{})
 	if err := n.makeHistory(); err != nil {
 		return nil, err
 	}
 	n.raft = raftnode.New(raftnode.Config{
 		Env: cfg.Env, Logger: cfg.Logger, FSM: n.fsm, ClusterID: cfg.ClusterID,
 		ID:            raftnode.ServerID{NodeID: int32(cfg.NodeID), DirectoryID: cfg.DirectoryID.String()},
-		Dir:           filepath.Join(cfg.DataDir, "raft"),
+		Dir:           filepath.Join(cfg.DataDir, datadir.RaftDir),
 		ListenAddress: cfg.RaftAddress, AdvertisedAddress: cfg.RaftAdvertised, TLS: cmp.Or(cfg.RaftTLS, cfg.TLS), Audit: cfg.Audit,
 		ElectionTimeout: cfg.ElectionTimeout,
 		StoreTimeout:    cfg.StoreTimeout, StepDownTimeout: min(cfg.StoreTimeout/2, max(stepDownMin, cfg.ElectionTimeout)),
 		SnapshotInterval: snapshotInterval(cfg.SnapshotEntries),
 		SnapshotEntries:  cfg.SnapshotEntries, SnapshotBytes: uint64(cfg.SnapshotBytes), TrailingEntries: cfg.TrailingEntries,
-		Fatal: cfg.Fatal, StoreFault: cfg.StoreFault, Removed: func(id raftnode.ServerID) bool { return membership.IsRemoved(n.fsm.Image(), id) },
+		Fatal: n.fatal, StoreFault: cfg.StoreFault, Removed: func(id raftnode.ServerID) bool { return membership.IsRemoved(n.fsm.Image(), id) },
 		SnapshotHeader: snapshotHeader, Begun: cfg.RaftBegun, Begin: cfg.BeginRaft,
 		Lineage:     func() int32 { return int32(n.fsm.Image().Lineage().Number) },
 		Incarnation: raftnode.Incarnation(cfg.IncarnationID), Registered: n.registered, Committed: n.committed, IsMember: n.isMember,
@@ -119,7 +128,7 @@ func New(cfg Config) (*Node, error) {
 		ClusterID: cfg.ClusterID, NodeID: cfg.NodeID, DirectoryID: cfg.DirectoryID, IncarnationID: cfg.IncarnationID, Listeners: cfg.Listeners,
 		ElectionTimeout: cfg.ElectionTimeout, HeartbeatInterval: cfg.HeartbeatInterval,
 		LeaderRebalance: cfg.LeaderRebalance, ImbalanceCheckInterval: cfg.ImbalanceCheckInterval, UncleanCheckInterval: cfg.UncleanCheckInterval,
-		Limits: cfg.Limits, Defaults: cfg.Defaults, Env: cfg.Env, Logger: cfg.Logger, Fatal: cfg.Fatal, OutOfQuorum: n.raft.OutOfQuorum(),
+		Limits: cfg.Limits, Defaults: cfg.Defaults, Env: cfg.Env, Logger: cfg.Logger, Fatal: n.fatal, OutOfQuorum: n.raft.OutOfQuorum(),
 		Activated: func() { n.processes.onActivated() }, Panics: cfg.Panics,
 	}, n.raft, n.fsm)
 	n.streams = metadatastream.New(metadatastream.Config{
@@ -159,14 +168,14 @@ func snapshotInterval(entries uint64) time.Duration {
 	return min(max(time.Duration(entries)*time.Millisecond, snapshotIntervalMin), snapshotIntervalMax)
 }
 
-// Run opens the stores, joins the quorum, serves requests, and blocks until the context ends or the node fails. Then it
-// transfers leadership and stops everything in order.
-func (n *Node) Run(ctx context.Context) (err error) {
+// run is Run in a directory that is locked.
+func (n *Node) run(ctx context.Context) (err error) {
 	listener, err := n.cfg.Env.Network.Listen(ctx, n.cfg.GRPCAddress)
 	if err != nil {
 		return fmt.Errorf("quorum: listen for GRPC on %s: %w; free the port or correct listeners", n.cfg.GRPCAddress, err)
 	}
 	listener = n.gate().Listen(listener, &n.connections, n.cfg.GRPCConnectionsMax)
+	defer context.AfterFunc(n.life.halted, func() { _ = listener.Close() })() // also if Raft hangs while it opens
 	n.client, err = client.New(client.Config{
 		Network: n.cfg.Env.Network, TLS: n.cfg.TLS, Controllers: n.cfg.Bootstrap, ClusterID: n.cfg.ClusterID, Logger: n.cfg.Logger,
 	})
@@ -194,6 +203,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	n.serve(running, listener, &parts, failed)
 	select {
 	case <-ctx.Done():
+	case <-n.life.halted.Done():
 	case err = <-failed:
 	case <-n.raft.Stopped():
 		err = raftnode.ErrStopped
@@ -242,7 +252,11 @@ func (n *Node) serve(ctx context.Context, listener net.Listener, parts *sync.Wai
 // election.
 func (n *Node) shutdown(stop context.CancelFunc, parts *sync.WaitGroup) error {
 	n.health.Shutdown()
-	if n.raft.Leadership().Leader && n.hasPeers() {
+	if n.fault() != nil {
+		n.raft.Halt() // again, for a fault while Raft opened
+		stop()
+		n.server.Stop()
+	} else if n.raft.Leadership().Leader && n.hasPeers() {
 		ctx, cancel := context.WithTimeout(context.Background(), membership.TransferMax)
 		if err := n.raft.TransferLeadership(ctx); err != nil {
 			n.cfg.Logger.Warn("leadership not handed over", "error", err)
@@ -270,66 +284,6 @@ func (n *Node) hasPeers() bool {
 	return err == nil && voters > 1
 }
 
-// Metrics returns the node's counters.
-func (n *Node) Metrics() *Metrics { return &n.metrics }
-
-// Register registers the node's metrics with Prometheus. They may be read before and after Run. Raft's values are 0
-// while Raft does not run.
-func (n *Node) Register(r prometheus.Registerer) error {
-	opened := func(read func() uint64) func() float64 {
-		return func() float64 {
-			if !n.open.Load() {
-				return 0
-			}
-			return float64(read())
-		}
-	}
-	collectors := slices.Concat(n.connections.Collectors(), n.handshakes(), n.historyCollectors(), n.scrubCollectors(), []prometheus.Collector{newStateCollector(n.fsm.Image), newLossCollector(n.fsm.Image)})
-	for _, c := range collectors {
-		if err := r.Register(c); err != nil {
-			return err
-		}
-	}
-	return n.metrics.register(r, map[string]func() float64{
-		"quorate_controller_active": func() float64 {
-			if n.loop.Active() != nil {
-				return 1
-			}
-			return 0
-		},
-		"quorate_controller_superseded": func() float64 {
-			if n.raft.Superseded() != nil {
-				return 1
-			}
-			return 0
-		},
-		"quorate_metadata_offset":        func() float64 { return float64(n.fsm.Image().Offset()) },
-		"quorate_metadata_topics":        func() float64 { return float64(n.fsm.Image().TopicCount()) },
-		"quorate_metadata_partitions":    func() float64 { return float64(n.fsm.Image().PartitionCount()) },
-		"quorate_metadata_leaderless":    func() float64 { return float64(n.fsm.Image().LeaderlessCount()) },
-		"quorate_raft_term":              opened(n.raft.CurrentTerm),
-		"quorate_raft_applied_index":     func() float64 { return float64(n.fsm.AppliedIndex()) },
-		"quorate_raft_commit_index":      opened(n.raft.CommitIndex),
-		"quorate_raft_snapshots_damaged": func() float64 { return float64(n.raft.Metrics().SnapshotsDamaged.Load()) },
-		"quorate_raft_log_cuts":          func() float64 { return float64(n.raft.Metrics().LogCuts.Load()) },
-		"quorate_raft_snapshots_taken":   func() float64 { return float64(n.raft.Metrics().SnapshotsTaken.Load()) },
-		"quorate_raft_takeovers":         func() float64 { return float64(n.raft.Metrics().Takeovers.Load()) },
-		"quorate_controller_queue_depth": func() float64 { return float64(n.loop.Depth()) },
-	})
-}
-
-// handshakes returns counters of the handshakes at the RAFT listener, one for each result.
-func (n *Node) handshakes() []prometheus.Collector {
-	var out []prometheus.Collector
-	for i, label := range raftnode.HandshakeLabels() {
-		out = append(out, prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "quorate_raft_handshakes_total", Help: "Incoming connections of the RAFT listener, by how their handshake ended.",
-			ConstLabels: prometheus.Labels{"result": label},
-		}, func() float64 { return float64(n.raft.Metrics().Handshakes[i].Load()) }))
-	}
-	return out
-}
-
 // Notice returns a message for operators if an offline recovery of the quorum is not confirmed yet, or "". The node
 // works in both cases.
 func (n *Node) Notice() string { return n.fsm.Image().Lineage().Notice() }
@@ -342,6 +296,9 @@ func (n *Node) Notice() string { return n.fsm.Image().Lineage().Notice() }
 func (n *Node) Ready() (ok bool, reason string) {
 	if !n.open.Load() {
 		return false, "the node is starting or stopping"
+	}
+	if err := n.fault(); err != nil {
+		return false, err.Error()
 	}
 	if n.raft.Stalled() {
 		return false, stalledText

@@ -24,9 +24,11 @@ func TestConfigValidateNamesTheField(t *testing.T) {
 	}
 	for name, change := range map[string]func(*Config){
 		"ClusterID":      func(c *Config) { c.ClusterID = "" },
-		"DirectoryID":    func(c *Config) { c.DirectoryID = image.UUID{} },
+		"RaftAddress":    func(c *Config) { c.DirectoryID, c.GRPCAddress = image.UUID{}, "c1:9192" },
+		"GRPCAddress":    func(c *Config) { c.DirectoryID, c.GRPCAddress, c.RaftAddress = image.UUID{}, ":9192", "c1:9292" },
 		"DataDir":        func(c *Config) { c.DataDir = "" },
-		"Fatal":          func(c *Config) { c.Fatal = nil },
+		"StoreTimeout":   func(c *Config) { c.StoreTimeout = -1 },
+		"Partitions":     func(c *Config) { c.Defaults.Partitions = -1 },
 		"SessionTimeout": func(c *Config) { c.SessionTimeout = time.Second },
 		"BytesMax":       func(c *Config) { c.Limits.BytesMax = settings.MetadataEntryBytesMax + 1 },
 	} {
@@ -57,6 +59,10 @@ func TestMetricsBeforeTheStart(t *testing.T) {
 	}
 	terms := 0
 	for _, f := range families {
+		counts := strings.HasSuffix(f.GetName(), "_total") || f.GetName() == "quorate_raft_log_cuts" || f.GetName() == "quorate_raft_snapshots_taken"
+		if f.GetHelp() == "" || counts && f.GetMetric()[0].GetCounter() == nil {
+			t.Errorf("%s has the type %v and the help %q", f.GetName(), f.GetType(), f.GetHelp())
+		}
 		if f.GetName() == "quorate_raft_term" && f.GetMetric()[0].GetGauge().GetValue() == 0 {
 			terms++
 		}

@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -124,6 +125,14 @@ func RandomUUID() image.UUID {
 			return id
 		}
 	}
+}
+
+// VoterDirectory returns the directory id of an initial voter for which the operator has chosen none. Every voter
+// calculates the same id.
+func VoterDirectory(clusterID string, node image.BrokerID) image.UUID {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", clusterID, node))
+	sum[0] &= 0x7f // the text must not start with a dash
+	return image.UUID(sum[:16])
 }
 
 // Identify returns the identity of a directory in which a node is about to run. Unlike ReadIdentity, it refuses the

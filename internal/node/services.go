@@ -9,7 +9,6 @@ import (
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/quorum"
 	"github.com/quorate/quorate/quorum/controller"
-	"github.com/quorate/quorate/quorum/raftnode"
 )
 
 // services creates a service for each role, in the order in which they stop.
@@ -70,7 +69,7 @@ func (c *Config) controller(id Identity) quorum.Config {
 	v := c.Values()
 	session, heartbeat := v.Duration("broker.session.timeout.ms"), v.Duration("broker.heartbeat.interval.ms")
 	return quorum.Config{
-		ClusterID: id.ClusterID, NodeID: id.NodeID, DirectoryID: id.DirectoryID, IncarnationID: image.UUID(raftnode.NewIncarnation()), DataDir: c.DataDir,
+		ClusterID: id.ClusterID, NodeID: id.NodeID, DirectoryID: id.DirectoryID, DataDir: c.DataDir,
 		GRPCAddress: Address(grpc), RaftAddress: Address(raft), RaftAdvertised: Address(raftAdvertised),
 		Listeners: listenersProto(c.AdvertisedListeners), Bootstrap: c.bootstrap(),
 		ElectionTimeout: v.Duration("controller.quorum.election.timeout.ms"), HeartbeatInterval: heartbeat, SessionTimeout: session,

@@ -47,7 +47,7 @@ type Config struct {
 	Logger *slog.Logger
 	// Panics keeps a panic in one request from ending the process. It may be nil.
 	Panics *panics.Catcher
-	// Fatal ends the process and does not return.
+	// Fatal must stop the controller: afterwards Raft accepts no proposal, and the context of Run ends.
 	Fatal func(error)
 	// OutOfQuorum is closed when this controller no longer belongs to the quorum and must never be active again. It may
 	// be nil.

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ErrAppliedEntries is the reason for ending the process when a leader's log contradicts entries that this server has
+// ErrAppliedEntries is the fatal fault when a leader's log contradicts entries that this server has
 // applied. This cannot happen in a correct Raft quorum. Probably a majority of the voters lost their data and started a
 // new log.
 var ErrAppliedEntries = errors.New("raftnode: the log of the leader contradicts entries that this controller has applied")
@@ -20,7 +20,7 @@ type appliedLog struct {
 	// entries.
 	applied func() uint64
 	// refuse returns the error for a leader that would replace the committed entry at an index. It also passes the
-	// error to Config.Fatal, which ends the process.
+	// error to Config.Fatal.
 	refuse func(index uint64) error
 }
 
@@ -54,7 +54,7 @@ func (n *Node) applied() uint64 {
 }
 
 // checkSnapshot returns an error if a snapshot contradicts the log: this node has applied the entry at the snapshot's
-// last index, and the entry has another term. It also passes the error to Config.Fatal, which ends the process.
+// last index, and the entry has another term. It also passes the error to Config.Fatal.
 func (n *Node) checkSnapshot(index, term uint64) error {
 	var entry raft.Log
 	if index > n.applied() || n.stores.log.GetLog(index, &entry) != nil || entry.Term == term {
@@ -64,7 +64,7 @@ func (n *Node) checkSnapshot(index, term uint64) error {
 }
 
 // refuseReplacing returns the error for a leader that would replace the applied entry at an index. It also passes the
-// error to Config.Fatal, which ends the process.
+// error to Config.Fatal.
 func (n *Node) refuseReplacing(index uint64) error {
 	leader, _, _ := n.Leader()
 	err := fmt.Errorf("%w: controller %s has another entry at index %d; nothing was deleted. Keep %s, it may have the only copy of acknowledged metadata; "+

@@ -94,7 +94,7 @@ type Config struct {
 	// ShutdownTimeout limits how long Close waits for the raft library to stop. Default 10 s.
 	ShutdownTimeout time.Duration
 
-	// Fatal must end the process. The node calls it if it cannot continue safely, for example because a disk write has
+	// Fatal must end the process, or call [Node.Halt]. The node calls it if it cannot continue safely, for example because a disk write has
 	// failed or hangs. It is called at most once, from any goroutine, and must not wait for the node.
 	Fatal func(error)
 

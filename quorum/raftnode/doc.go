@@ -11,7 +11,8 @@
 //   - transport.go: no separate path for heartbeats (GH-695), no pipelining (GH-611), a time limit for leadership
 //     transfers
 //   - votestore.go: term and candidate of a vote are written in one transaction (GH-661)
-//   - watchdog.go: a store that fails or hangs ends the process (GH-503, GH-666)
+//   - watchdog.go: a store that fails or hangs is a fatal fault (GH-503, GH-666)
+//   - halt.go: such a fault stops the node, where the library would panic
 //   - streamlayer.go, handshake.go: every connection starts with a handshake that contains the cluster, the sender and
 //     the intended receiver
 //   - supersession.go, probe.go: a server leaves Raft if it was removed, or if an offline recovery continued without it

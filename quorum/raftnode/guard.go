@@ -93,7 +93,7 @@ func (g *guard) untimed(call StoreCall, f func() error) error {
 	return err
 }
 
-// write executes an operation with a time limit. If the operation fails, write ends the process.
+// write executes an operation with a time limit. If the operation fails, write calls Config.Fatal.
 func (g *guard) write(call StoreCall, f func() error) error {
 	err := g.read(call, f)
 	if err != nil {

@@ -31,7 +31,7 @@ var errLibraryChanged = errors.New("raftnode: another release of hashicorp/raft"
 //
 // setLastLog writes unexported fields while it holds the library's own mutex. First it checks that the library is the
 // release raftChecked, that all fields of the struct are unchanged, and that the two fields contain the values that the
-// library reports. Otherwise it returns errLibraryChanged and the process ends. The next start reads the end of the log
+// library reports. Otherwise it returns errLibraryChanged and the controller stops. The next start reads the end of the log
 // from the store.
 func setLastLog(r *raft.Raft, index, term uint64) error {
 	if err := checkRelease(linkedRaft()); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/datadir"
 	"github.com/quorate/quorate/internal/loglimit"
 )
 
@@ -18,8 +19,8 @@ var (
 	ErrNotOpen = errors.New("raftnode: node is not open")
 	// ErrStopped is returned if the node was closed.
 	ErrStopped = errors.New("raftnode: node has stopped")
-	// ErrShutdownLate is returned by Close if the raft library did not stop in time. Its stores are still open, so the
-	// process must end.
+	// ErrShutdownLate is returned by Close if the raft library did not stop in time. Its stores stay open until it has
+	// stopped.
 	ErrShutdownLate = errors.New("raftnode: raft did not stop in time")
 	// ErrSuperseded is returned by a server that takes no part in the quorum any more. See [Superseded].
 	ErrSuperseded = errors.New("raftnode: this controller is superseded")
@@ -105,6 +106,10 @@ func New(cfg Config) *Node {
 func (n *Node) Open(ctx context.Context) (err error) {
 	if err := n.cfg.Validate(); err != nil {
 		return err
+	}
+	if err := checkRelease(linkedRaft()); err != nil {
+		n.cfg.Logger.Warn("this controller will stop if a leader's snapshot replaces its log, and must then be started again", "error", err,
+			"action", "build the program with "+raftModule+" "+raftChecked)
 	}
 	var undo []func()
 	defer func() {
@@ -220,8 +225,8 @@ func (n *Node) startRaft() (r *raft.Raft, err error) {
 			n.snapshots.begin()
 		}
 	}()
-	return raft.NewRaft(n.cfg.raftConfig(n.leadership.notices), wrapFSM(n.cfg.FSM, n.announceCommit), n.parts.log(n), n.parts.stable(n.stores.stable),
-		n.snapshots, n.parts.transport(n.transport))
+	return raft.NewRaft(n.cfg.raftConfig(n.leadership.notices), wrapFSM(n.cfg.FSM, n.announceCommit),
+		haltingLog{n.parts.log(n), n.stores.guard.dog.fail}, haltingStable{n.parts.stable(n.stores.stable)}, n.snapshots, n.parts.transport(n.transport))
 }
 
 // joined wraps several errors in one error whose text is one line.
@@ -267,7 +272,7 @@ func (n *Node) awaitTick(ctx context.Context, ticker *time.Ticker) bool {
 
 // Close stops the node: first the raft library, then the connections, then the stores. The caller must first stop all
 // goroutines that propose entries. Close does not transfer leadership; use TransferLeadership for this. If it returns
-// ErrShutdownLate, the stores are still open and the process must end.
+// ErrShutdownLate, a goroutine closes the stores when the library has stopped.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() { n.closeErr = n.close() })
 	return n.closeErr
@@ -277,29 +282,36 @@ func (n *Node) close() error {
 	if n.raft.Load() == nil {
 		return ErrNotOpen
 	}
-	done := make(chan error, 1)
-	future := n.stopRaft()
+	var err error
+	future, ended := n.stopRaft(), make(chan struct{})
 	n.layer.stop()  // ends connection attempts, and waits for silent followers
 	n.layer.sever() // otherwise raft waits up to RPCTimeout for each call in flight
-	go func() { done <- future.Error() }()
+	go func() { defer close(ended); err = future.Error() }()
 	timer := time.NewTimer(n.cfg.ShutdownTimeout)
 	defer timer.Stop()
-	var err error
 	select {
-	case err = <-done:
+	case <-ended:
 		n.stoppedClean.Store(true)
 	case <-timer.C:
-		err = fmt.Errorf("%w: %v", ErrShutdownLate, n.cfg.ShutdownTimeout)
 	}
 	close(n.stopped)
 	n.endFutures()
 	n.endWaiters()
 	n.leadership.close()
-	if errors.Is(err, ErrShutdownLate) {
-		return err
+	release := func() error {
+		n.transport.CloseStreams()
+		return errors.Join(err, n.transport.Close(), n.layer.Close(), n.stores.close())
 	}
-	n.transport.CloseStreams()
-	return errors.Join(err, n.transport.Close(), n.layer.Close(), n.stores.close())
+	if n.stoppedClean.Load() {
+		return release()
+	}
+	released := make(chan struct{})
+	go func() {
+		defer close(released)
+		<-ended
+		_ = release() // the caller already has an error
+	}()
+	return &datadir.PendingError{Err: fmt.Errorf("%w: %v", ErrShutdownLate, n.cfg.ShutdownTimeout), Done: released}
 }
 
 // running returns the raft library's node. It panics if the node was never opened, which is a bug of the caller.

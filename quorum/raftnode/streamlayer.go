@@ -46,11 +46,13 @@ type streamLayer struct {
 
 	redialer env.Redialer
 	listener net.Listener
-	ready    chan net.Conn
-	closed   chan struct{}
-	stop     context.CancelFunc
-	ctx      context.Context
-	wg       sync.WaitGroup
+	// closeListener closes the listener once.
+	closeListener func() error
+	ready         chan net.Conn
+	closed        chan struct{}
+	stop          context.CancelFunc
+	ctx           context.Context
+	wg            sync.WaitGroup
 
 	mu       sync.Mutex
 	isClosed bool
@@ -93,6 +95,7 @@ func (l *streamLayer) listen(ctx context.Context, address string) error {
 		l.metrics.Handshakes[wrongCertificate].Add(1)
 		l.audit.Refused(security.Caller{Principal: security.Anonymous, Address: security.AddressOf(peer), Listener: listenerName}, "TLS handshake", err.Error())
 	})
+	l.closeListener = sync.OnceValue(l.listener.Close)
 	l.ready = make(chan net.Conn)
 	l.closed = make(chan struct{})
 	l.ctx, l.stop = context.WithCancel(context.Background())
@@ -125,7 +128,7 @@ func (l *streamLayer) Close() error {
 	close(l.closed)
 	l.stop()
 	l.mu.Unlock()
-	err := l.listener.Close()
+	err := l.closeListener()
 	l.sever()
 	l.wg.Wait()
 	return err

@@ -18,7 +18,7 @@ var (
 	ErrStoreFailed = errors.New("raftnode: a write to disk failed")
 )
 
-// watchdog ends the process when a write to a store fails, or when a read or write hangs. A leader whose disk hangs
+// watchdog calls Config.Fatal when a write to a store fails, or when a read or write hangs. A leader whose disk hangs
 // still sends heartbeats from other goroutines, so no other node would ever be elected (hashicorp/raft GH-503, GH-666).
 //
 // watchdog counts ticks instead of reading the clock. While a process is paused, its disk writes make no progress. With

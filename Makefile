@@ -20,7 +20,7 @@ WORLDS ?=
 BUG    ?=
 
 .DEFAULT_GOAL := help
-.PHONY: help build test-short test-unit test-process test-clients screenshots test lint proto proto-check compat upgrade rewrite bench acceptance chaos sim sim-bugs patterns model counts fuzz clean
+.PHONY: help build test-short test-unit test-process test-clients test-outside screenshots test lint proto proto-check compat upgrade rewrite bench acceptance chaos sim sim-bugs patterns model counts fuzz clean
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -43,6 +43,9 @@ test-process: ## run the tests that start processes, without the race detector
 test-clients: ## run client libraries against a cluster; KAFKA=HOST:PORT,... selects another one
 	@.ci/test clients
 
+test-outside: ## run the tests of the public API from another module
+	@.ci/test outside
+
 screenshots: ## write docs/console-*.png; needs Chromium, and TMPDIR on a disk that is not almost full
 	cd test/clients && SCREENSHOTS=1 go test -count 1 -timeout 5m -run TestConsole .
 
@@ -51,6 +54,7 @@ lint: ## run gofmt, go vet, staticcheck and buf lint
 	go vet ./...
 	go vet -tags simulation ./test/simulation
 	cd test/clients && go vet ./...
+	cd test/outside && go vet ./...
 	$(TOOL) staticcheck ./...
 	$(TOOL) buf lint
 
@@ -67,7 +71,7 @@ upgrade: ## upgrade a cluster of the previous release under load and faults, and
 	@.ci/compat upgrade
 
 rewrite: ## write the current results into the golden files; review them like code
-	go test $$(grep -rl --include='*_test.go' -e 'datadriven\.' -e 'golden\.' . | xargs -n1 dirname | sort -u) -rewrite
+	go test $$(grep -rl --include='*_test.go' -e 'datadriven\.' -e 'golden\.' . | xargs -n1 dirname | sort -u) ./test/layering -rewrite
 
 bench: ## run the benchmarks; prints medians of COUNT=7 runs
 	@.ci/bench $(COUNT)

@@ -1,0 +1,2 @@
+// Package outside tests Quorate as another module sees it: without internal packages.
+package outside

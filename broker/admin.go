@@ -171,9 +171,10 @@ func (ad *admin) askBroker(ctx context.Context, id image.BrokerID, address strin
 // brokerPollMax limits the duration of one WaitMetadata request to another broker.
 const brokerPollMax = time.Second
 
-// activeAddress returns the address of a broker's GRPC listener. ok is false if the broker is fenced or not registered.
+// activeAddress returns the address of a broker's GRPC listener. ok is false if the broker is fenced, has no such
+// listener, or is not registered in the default pool.
 func activeAddress(im *image.Image, id image.BrokerID) (address string, ok bool) {
-	if b, ok := im.Broker(id); ok && !b.Fenced {
+	if b, ok := im.DefaultPool().Broker(id); ok && !b.Fenced {
 		address = b.Address(listenerGRPC)
 	}
 	return address, address != ""

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/stats"
 
 	"github.com/quorate/quorate/fsm/image"
-	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security/certs"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
@@ -45,13 +44,13 @@ type brokerProcess struct {
 // timeout, changes nothing. A broker that is alive although its address refuses connections returns with its next
 // heartbeat. Its session does not end early again, so that it is not fenced repeatedly.
 //
-// A refusal counts only if the address of another active broker, a witness, accepts connections. If all addresses
+// A refusal counts only if the address of another active broker of the pool, a witness, accepts connections. If all addresses
 // refuse them, the cause may be a proxy or a firewall, and no other broker could take over anyway.
 //
 // All methods may be called from any goroutine. At most one check runs for each registered broker.
 type brokerProcesses struct {
 	ctx      context.Context // the checks end with it
-	network  env.Network
+	prober   prober
 	image    func() *image.Image
 	isActive func() bool
 	// fence fences a broker whose address refuses connections.
@@ -79,7 +78,7 @@ type connectionKey struct{}
 
 func (n *Node) newBrokerProcesses(ctx context.Context) *brokerProcesses {
 	return &brokerProcesses{
-		ctx: ctx, network: n.cfg.TLS.Network(n.cfg.Env.Network, certs.AnyNode), image: n.fsm.Image, isActive: func() bool { return n.loop.Active() != nil },
+		ctx: ctx, prober: n.prober(certs.AnyNode), image: n.fsm.Image, isActive: func() bool { return n.loop.Active() != nil },
 		fence:      n.fenceRefusingBroker,
 		heartbeats: map[image.BrokerID]heartbeatConnection{}, checks: map[brokerProcess]bool{}, ended: map[image.BrokerID]image.BrokerEpoch{},
 	}
@@ -106,8 +105,10 @@ func (n *Node) fenceEarly(ctx context.Context, cause string, p brokerProcess, de
 	return err
 }
 
+// otherActiveBrokers returns the brokers that could take over the partitions of a broker.
 func otherActiveBrokers(im *image.Image, except image.BrokerID) (others []image.Broker) {
-	for b := range im.Brokers() {
+	self, _ := im.Broker(except)
+	for b := range im.Pool(self.Pool).Brokers() {
 		if b.ID != except && b.IsActive() {
 			others = append(others, b)
 		}
@@ -184,23 +185,23 @@ func (w *brokerProcesses) onActivated() {
 
 // startCheck starts a check, unless it is unnecessary or already runs. The caller holds w.mu.
 func (w *brokerProcesses) startCheck(p brokerProcess) {
-	if w.addressToCheck(p) == "" || w.stopped || w.checks[p] {
+	if _, ok := w.suspect(p); !ok || w.stopped || w.checks[p] {
 		return
 	}
 	w.checks[p] = true
 	w.wg.Go(func() { w.check(p) })
 }
 
-// addressToCheck returns the GRPC address of a broker if its process may have ended. It returns "" if the broker has an
-// open connection to this controller, if its session has ended, now or earlier, or if this controller is not active. The
-// caller holds w.mu.
-func (w *brokerProcesses) addressToCheck(p brokerProcess) string {
+// suspect returns the registration of a broker if its process may have ended. It returns false if the broker has an
+// open connection to this controller or no address to check, if its session has ended, now or earlier, or if this
+// controller is not active. The caller holds w.mu.
+func (w *brokerProcesses) suspect(p brokerProcess) (image.Broker, bool) {
 	b, ok := w.image().Broker(p.id)
 	connected := w.link(p) == linkOpen
 	if !ok || b.Epoch != p.epoch || b.Fenced || connected || w.ended[p.id] == p.epoch || !w.isActive() || w.ctx.Err() != nil {
-		return ""
+		return b, false
 	}
-	return b.Address("GRPC")
+	return b, b.ProbeAddress() != ""
 }
 
 // check tries to connect to a broker until the broker is connected again or its session has ended. It ends the session
@@ -209,19 +210,19 @@ func (w *brokerProcesses) check(p brokerProcess) {
 	refusals, pause := 0, recheckPauseMin
 	for {
 		w.mu.Lock()
-		address := w.addressToCheck(p)
-		if address == "" {
+		b, ok := w.suspect(p)
+		if !ok {
 			delete(w.checks, p)
 			w.mu.Unlock()
 			return
 		}
 		w.mu.Unlock()
-		if !client.IsRefused(w.ctx, w.network, address) {
+		if !w.prober.isRefused(w.ctx, b) {
 			refusals = 0
 		} else if refusals++; refusals < refusalsMin {
 			env.Sleep(w.ctx, refusalPause)
 			continue
-		} else if w.hasWitness(p.id) && w.isStillRefused(p, address) && w.fence(w.ctx, p, address) == nil {
+		} else if w.hasWitness(p.id) && w.isStillRefused(p, b) && w.fence(w.ctx, p, b.ProbeAddress()) == nil {
 			w.mu.Lock()
 			w.ended[p.id] = p.epoch
 			w.mu.Unlock()
@@ -233,8 +234,8 @@ func (w *brokerProcesses) check(p brokerProcess) {
 }
 
 // isStillRefused repeats the check after a witness was found, because all addresses may have returned meanwhile.
-func (w *brokerProcesses) isStillRefused(p brokerProcess, address string) bool {
-	return client.IsRefused(w.ctx, w.network, address) && w.linkOf(p) != linkOpen
+func (w *brokerProcesses) isStillRefused(p brokerProcess, b image.Broker) bool {
+	return w.prober.isRefused(w.ctx, b) && w.linkOf(p) != linkOpen
 }
 
 // hasWitness reports whether the address of another active broker accepts connections. In a large cluster it tries a
@@ -248,7 +249,7 @@ func (w *brokerProcesses) hasWitness(suspect image.BrokerID) bool {
 	var attempts sync.WaitGroup
 	for _, b := range others[:min(len(others), witnessesMax)] {
 		attempts.Go(func() {
-			if address := b.Address("GRPC"); address != "" && client.Accepts(ctx, w.network, address) {
+			if b.ProbeAddress() != "" && w.prober.accepts(ctx, b) {
 				found.Store(true)
 				cancel()
 			}

@@ -55,7 +55,7 @@ func hasEnded(at occupant, link linkState, overdue bool) bool {
 func (n *Node) endPreviousSession(ctx context.Context, r *controllerpb.RegisterBrokerRequest) {
 	old, ok := n.fsm.Image().Broker(image.BrokerID(r.GetBrokerId()))
 	if !ok || old.Fenced || old.InControlledShutdown || bytes.Equal(old.IncarnationID.Bytes(), r.GetIncarnationId()) ||
-		old.Address("GRPC") == "" || r.GetClusterId() != n.cfg.ClusterID || n.loop.Active() == nil {
+		old.ProbeAddress() == "" || r.GetClusterId() != n.cfg.ClusterID || n.loop.Active() == nil {
 		return
 	}
 	p, at := brokerProcess{old.ID, old.Epoch}, n.occupantOf(ctx, old, r.GetIncarnationId())
@@ -76,9 +76,15 @@ func (n *Node) endPreviousSession(ctx context.Context, r *controllerpb.RegisterB
 func (n *Node) occupantOf(ctx context.Context, b image.Broker, successor []byte) occupant {
 	ctx, cancel := context.WithTimeout(ctx, describeProcessMax)
 	defer cancel()
-	address, network := b.Address("GRPC"), n.cfg.TLS.Network(n.cfg.Env.Network, certs.Broker(int32(b.ID)))
+	prober := n.prober(certs.Broker(int32(b.ID)))
+	if !probesNode(b) { // other programs do not describe their process
+		if prober.isRefused(ctx, b) {
+			return occupantNone
+		}
+		return occupantUnknown
+	}
 	// The connection is new, because an older one may still lead to the previous process.
-	conn, err := grpc.NewClient(client.Target(address), client.DialOptions(network)...)
+	conn, err := grpc.NewClient(client.Target(b.ProbeAddress()), client.DialOptions(prober.nodes)...)
 	if err != nil {
 		return occupantUnknown
 	}
@@ -87,7 +93,7 @@ func (n *Node) occupantOf(ctx context.Context, b image.Broker, successor []byte)
 	switch {
 	case err == nil && bytes.Equal(process.GetIncarnationId(), successor):
 		return occupantSuccessor
-	case err != nil && client.IsRefused(ctx, network, address):
+	case err != nil && prober.isRefused(ctx, b):
 		return occupantNone
 	}
 	return occupantUnknown

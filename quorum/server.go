@@ -130,7 +130,7 @@ func (s *operatorServer) CreateTopics(ctx context.Context, r *controllerpb.Creat
 	if err != nil {
 		return nil, err
 	}
-	response.MetadataOffset, response.UnfencedBrokers = int64(im.Offset()), controller.UnfencedBrokers(im)
+	response.MetadataOffset, response.UnfencedBrokers = int64(im.Offset()), unfencedFor(im, response.GetTopics(), (*controllerpb.CreatableTopicResult).GetName)
 	return response, nil
 }
 
@@ -141,7 +141,7 @@ func (s *operatorServer) DeleteTopics(ctx context.Context, r *controllerpb.Delet
 	if err != nil {
 		return nil, err
 	}
-	response.MetadataOffset, response.UnfencedBrokers = int64(im.Offset()), controller.UnfencedBrokers(im)
+	response.MetadataOffset = int64(im.Offset()) // the decision has set the brokers, because im no longer has the pools of the topics
 	return response, nil
 }
 

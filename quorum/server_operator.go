@@ -24,7 +24,7 @@ func (s *operatorServer) CreatePartitions(ctx context.Context, r *controllerpb.C
 	if err != nil {
 		return nil, err
 	}
-	response.MetadataOffset, response.UnfencedBrokers = int64(im.Offset()), controller.UnfencedBrokers(im)
+	response.MetadataOffset, response.UnfencedBrokers = int64(im.Offset()), unfencedFor(im, response.GetTopics(), (*controllerpb.CreatePartitionsTopicResult).GetName)
 	return response, nil
 }
 
@@ -52,7 +52,7 @@ func (s *operatorServer) AlterConfigs(ctx context.Context, r *controllerpb.Alter
 	if err != nil {
 		return nil, refusal(err, n.ActiveController())
 	}
-	response.MetadataOffset, response.UnfencedBrokers = int64(im.Offset()), controller.UnfencedBrokers(im)
+	response.MetadataOffset, response.UnfencedBrokers = int64(im.Offset()), unfencedForConfigs(im, response.GetResources())
 	return response, nil
 }
 
@@ -72,7 +72,7 @@ func (s *operatorServer) ElectLeaders(ctx context.Context, r *controllerpb.Elect
 	if err != nil {
 		return nil, err
 	}
-	response.MetadataOffset, response.UnfencedBrokers = int64(im.Offset()), controller.UnfencedBrokers(im)
+	response.MetadataOffset, response.UnfencedBrokers = int64(im.Offset()), unfencedFor(im, response.GetResults(), (*controllerpb.ElectLeadersResult).GetTopic)
 	return response, nil
 }
 
@@ -82,7 +82,7 @@ func (s *operatorServer) AlterPartitionReassignments(ctx context.Context, r *con
 	if err != nil {
 		return nil, err
 	}
-	response.MetadataOffset, response.UnfencedBrokers = int64(im.Offset()), controller.UnfencedBrokers(im)
+	response.MetadataOffset, response.UnfencedBrokers = int64(im.Offset()), unfencedFor(im, response.GetResults(), (*controllerpb.ReassignmentResult).GetTopic)
 	return response, nil
 }
 

@@ -17,7 +17,7 @@ const configsWaitMillis = 30_000
 // Checks and errors are the same as in incrementalAlterConfigs.
 func (s *Server) alterConfigs(r *request) {
 	req := r.body.(*kmsg.AlterConfigsRequest)
-	ask := &controllerpb.AlterConfigsRequest{ValidateOnly: req.ValidateOnly, RequestId: newRequestID(s.backend.Metadata.BrokerID())}
+	ask := &controllerpb.AlterConfigsRequest{DefaultPoolOnly: true, ValidateOnly: req.ValidateOnly, RequestId: newRequestID(s.backend.Metadata.BrokerID())}
 	for _, res := range req.Resources {
 		out := &controllerpb.AlterableResource{Type: metadatapb.ResourceType(res.ResourceType), Name: res.ResourceName, Replace: true}
 		for _, c := range res.Configs {

@@ -20,7 +20,7 @@ import (
 func (s *Server) alterPartitionReassignments(r *request) {
 	req := r.body.(*kmsg.AlterPartitionAssignmentsRequest)
 	ask := &controllerpb.AlterPartitionReassignmentsRequest{
-		RequestId:             newRequestID(s.backend.Metadata.BrokerID()),
+		DefaultPoolOnly: true, RequestId: newRequestID(s.backend.Metadata.BrokerID()),
 		KeepReplicationFactor: r.version >= 1 && !req.AllowReplicationFactorChange,
 	}
 	for _, t := range req.Topics {

@@ -179,7 +179,7 @@ func (g *guard) topicOrID(name string, id image.TopicID) error {
 	if id.IsZero() {
 		return g.topic(name)
 	}
-	if t, ok := g.im.TopicByID(id); ok {
+	if t, ok := g.im.DefaultPool().TopicByID(id); ok {
 		return g.topic(t.Name())
 	}
 	return kerr.UnknownTopicID
@@ -206,7 +206,7 @@ func (g *guard) deletedTopic(t kmsg.DeleteTopicsRequestTopic) error {
 		return g.topicOrID("", t.TopicID)
 	}
 	err := g.topic(*t.Topic) // the handler rejects a name together with an id
-	if _, exists := g.im.TopicByName(*t.Topic); err != nil && !exists && g.Allows(acl.Describe, acl.Topic, *t.Topic) {
+	if _, exists := g.im.DefaultPool().TopicByName(*t.Topic); err != nil && !exists && g.Allows(acl.Describe, acl.Topic, *t.Topic) {
 		return kerr.UnknownTopicOrPartition
 	}
 	return err

@@ -58,7 +58,7 @@ func (g *guard) filter(resp kmsg.Response) {
 // visibleTopics returns the topics of an image that the client may see, ordered by name.
 func (g *guard) visibleTopics(im *image.Image) iter.Seq[image.Topic] {
 	return func(yield func(image.Topic) bool) {
-		for t := range im.Topics() {
+		for t := range im.DefaultPool().Topics() {
 			if g.Sees(acl.Topic, t.Name()) && !yield(t) {
 				return
 			}

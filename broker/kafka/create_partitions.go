@@ -30,7 +30,7 @@ func (s *Server) createPartitionsVia(ctx context.Context, r *request, req *kmsg.
 	for _, t := range req.Topics {
 		count[t.Topic]++
 	}
-	ask := &controllerpb.CreatePartitionsRequest{ValidateOnly: req.ValidateOnly, RequestId: newRequestID(s.backend.Metadata.BrokerID())}
+	ask := &controllerpb.CreatePartitionsRequest{DefaultPoolOnly: true, ValidateOnly: req.ValidateOnly, RequestId: newRequestID(s.backend.Metadata.BrokerID())}
 	for i := range req.Topics {
 		if t := &req.Topics[i]; count[t.Topic] == 1 {
 			ask.Topics = append(ask.Topics, growable(t))

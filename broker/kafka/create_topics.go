@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"errors"
+	"maps"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -140,7 +141,8 @@ func (s *Server) created(out *kmsg.CreateTopicsResponseTopic, res *controllerpb.
 			own[c.GetName()] = c.GetValue()
 		}
 	}
-	for _, config := range reader.TopicConfigs(im, func(key string) (string, bool) { v, ok := own[key]; return v, ok }, s.backend.Settings) {
+	known := reader.TopicConfigs(im, func(key string) (string, bool) { v, ok := own[key]; return v, ok }, s.backend.Settings)
+	for _, config := range reader.WithAppConfigs(known, maps.All(own)) {
 		d := describeConfig(config, settings.Topic, &kmsg.DescribeConfigsRequest{})
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Value, c.Source, c.ReadOnly = d.Name, d.Value, int8(d.Source), d.ReadOnly

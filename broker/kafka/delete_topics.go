@@ -67,7 +67,7 @@ func (s *Server) deleteTopicsVia(ctx context.Context, r *request, req *kmsg.Dele
 	rows := deleteRows(req)
 	errs := make([]error, len(rows))
 	place := map[deleteKey]int{}
-	ask := &controllerpb.DeleteTopicsRequest{RequestId: newRequestID(s.backend.Metadata.BrokerID())}
+	ask := &controllerpb.DeleteTopicsRequest{DefaultPoolOnly: true, RequestId: newRequestID(s.backend.Metadata.BrokerID())}
 	for i, row := range rows {
 		first, twice := place[row.key()]
 		switch {

@@ -72,7 +72,7 @@ func (s *Server) describeConfigs(r *request) {
 func (s *Server) configs(im *image.Image, kind kmsg.ConfigResourceType, name string) ([]reader.Config, error) {
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
-		if _, ok := im.TopicByName(name); !ok {
+		if _, ok := im.DefaultPool().TopicByName(name); !ok {
 			if !validTopicName(name) {
 				return nil, kerr.InvalidTopicException
 			}
@@ -81,7 +81,7 @@ func (s *Server) configs(im *image.Image, kind kmsg.ConfigResourceType, name str
 		own := func(key string) (string, bool) {
 			return im.Config(metadatapb.ResourceType_RESOURCE_TYPE_TOPIC, name, key)
 		}
-		return reader.TopicConfigs(im, own, s.backend.Settings), nil
+		return reader.WithAppConfigs(reader.TopicConfigs(im, own, s.backend.Settings), im.Configs(metadatapb.ResourceType_RESOURCE_TYPE_TOPIC, name)), nil
 	case kmsg.ConfigResourceTypeBroker:
 		if me := strconv.Itoa(int(s.backend.Metadata.BrokerID())); name != "" && name != me {
 			return nil, refused(kerr.InvalidRequest.Code, fmt.Sprintf(

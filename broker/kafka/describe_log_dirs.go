@@ -43,7 +43,7 @@ func (s *Server) addReplicas(dir *kmsg.DescribeLogDirsResponseDir, req *kmsg.Des
 	im := s.backend.Metadata.Image()
 	asked := make(map[image.PartitionID]bool)
 	for _, t := range req.Topics {
-		topic, ok := im.TopicByName(t.Topic)
+		topic, ok := im.DefaultPool().TopicByName(t.Topic)
 		if !ok {
 			continue
 		}

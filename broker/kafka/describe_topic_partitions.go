@@ -88,7 +88,7 @@ func (b *topicPartitions) page(name string, cursor *kmsg.DescribeTopicPartitions
 			first = cursor.Partition
 		}
 	}
-	t, ok := b.im.TopicByName(name)
+	t, ok := b.im.DefaultPool().TopicByName(name)
 	if !ok {
 		ke := kerr.UnknownTopicOrPartition
 		if !validTopicName(name) {

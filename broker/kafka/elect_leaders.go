@@ -24,7 +24,7 @@ const (
 func (s *Server) electLeaders(r *request) {
 	req := r.body.(*kmsg.ElectLeadersRequest)
 	ask := &controllerpb.ElectLeadersRequest{
-		Type: controllerpb.ElectionType_ELECTION_TYPE_PREFERRED, AllPartitions: req.Topics == nil,
+		DefaultPoolOnly: true, Type: controllerpb.ElectionType_ELECTION_TYPE_PREFERRED, AllPartitions: req.Topics == nil,
 		RequestId: newRequestID(s.backend.Metadata.BrokerID()),
 	}
 	if r.version >= 1 {

@@ -18,7 +18,7 @@ import (
 // of a broker's logger is not stored, so only that broker can change it.
 func (s *Server) incrementalAlterConfigs(r *request) {
 	req := r.body.(*kmsg.IncrementalAlterConfigsRequest)
-	ask := &controllerpb.AlterConfigsRequest{ValidateOnly: req.ValidateOnly, RequestId: newRequestID(s.backend.Metadata.BrokerID())}
+	ask := &controllerpb.AlterConfigsRequest{DefaultPoolOnly: true, ValidateOnly: req.ValidateOnly, RequestId: newRequestID(s.backend.Metadata.BrokerID())}
 	errs := make([]error, len(req.Resources))
 	var forwarded []int // positions of the resources in ask
 	for i, res := range req.Resources {

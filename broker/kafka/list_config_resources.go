@@ -49,11 +49,11 @@ func (s *Server) addConfigResources(resp *kmsg.ListConfigResourcesResponse, t km
 	}
 	switch t {
 	case kmsg.ConfigResourceTypeTopic:
-		for topic := range im.Topics() {
+		for topic := range im.DefaultPool().Topics() {
 			add(topic.Name())
 		}
 	case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger:
-		for b := range im.Brokers() {
+		for b := range im.DefaultPool().Brokers() {
 			add(strconv.Itoa(int(b.ID)))
 		}
 	case kmsg.ConfigResourceTypeGroupConfig:

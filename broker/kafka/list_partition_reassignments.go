@@ -25,7 +25,7 @@ func (s *Server) buildReassignments(r *request, req *kmsg.ListPartitionReassignm
 		for id := range im.Reassigning() {
 			moving[id.Topic] = append(moving[id.Topic], id.Partition)
 		}
-		for t := range im.Topics() {
+		for t := range im.DefaultPool().Topics() {
 			if len(moving[t.ID()]) > 0 {
 				slices.Sort(moving[t.ID()])
 				resp.Topics = append(resp.Topics, reassignmentsOf(t, moving[t.ID()]))
@@ -34,7 +34,7 @@ func (s *Server) buildReassignments(r *request, req *kmsg.ListPartitionReassignm
 		return resp
 	}
 	for _, asked := range req.Topics {
-		t, ok := im.TopicByName(asked.Topic)
+		t, ok := im.DefaultPool().TopicByName(asked.Topic)
 		if !ok {
 			continue
 		}

@@ -86,7 +86,7 @@ func (s *Server) writeTxnMarkers(r *request) {
 // The coordinator epoch comes from an operator. The marker must not raise the epoch that the partition remembers for the
 // producer: this would fence the real coordinator, and the next transaction of the producer would never end.
 func (s *Server) writeMarkerByName(ctx context.Context, name string, index int32, m log.Marker) error {
-	topic, ok := s.backend.Metadata.Image().TopicByName(name)
+	topic, ok := s.backend.Metadata.Image().DefaultPool().TopicByName(name)
 	if !ok {
 		return kerr.UnknownTopicOrPartition
 	}

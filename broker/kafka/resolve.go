@@ -7,15 +7,15 @@ import (
 	"github.com/quorate/quorate/fsm/image"
 )
 
-// findTopic finds a topic by its id if byID is true, otherwise by its name.
+// findTopic finds a topic by its id if byID is true, otherwise by its name. Kafka clients see only the default pool.
 func findTopic(im *image.Image, byID bool, name string, id [16]byte) (image.Topic, error) {
 	if byID {
-		if t, ok := im.TopicByID(image.TopicID(id)); ok {
+		if t, ok := im.DefaultPool().TopicByID(image.TopicID(id)); ok {
 			return t, nil
 		}
 		return image.Topic{}, kerr.UnknownTopicID
 	}
-	if t, ok := im.TopicByName(name); ok {
+	if t, ok := im.DefaultPool().TopicByName(name); ok {
 		return t, nil
 	}
 	return image.Topic{}, kerr.UnknownTopicOrPartition
@@ -53,7 +53,7 @@ func nodeOf(b image.Broker, listener string) (node, bool) {
 // true, because a fenced broker is often unreachable, and a client would wait for its connection timeout.
 func nodesOf(im *image.Image, listener string, fencedToo bool) []node {
 	var out []node
-	for b := range im.Brokers() {
+	for b := range im.DefaultPool().Brokers() {
 		if n, ok := nodeOf(b, listener); ok && (!b.Fenced || fencedToo) {
 			out = append(out, n)
 		}

@@ -17,7 +17,7 @@ func (s *Server) unregisterBroker(r *request) {
 	req := r.body.(*kmsg.UnregisterBrokerRequest)
 	s.forward(r, configsWaitMillis, func(ctx context.Context) {
 		answer, err := s.backend.Admin.UnregisterBroker(ctx, r.caller, &controllerpb.UnregisterBrokerRequest{
-			BrokerId: req.BrokerID, RequestId: newRequestID(s.backend.Metadata.BrokerID()),
+			DefaultPoolOnly: true, BrokerId: req.BrokerID, RequestId: newRequestID(s.backend.Metadata.BrokerID()),
 		})
 		failure := s.awaitChange(ctx, answer, err, false, true)
 		resp := response[*kmsg.UnregisterBrokerResponse](r)

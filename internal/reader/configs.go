@@ -2,7 +2,10 @@ package reader
 
 import (
 	"context"
+	"iter"
+	"slices"
 	"strconv"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -42,6 +45,17 @@ type ConfigValue struct {
 // values in the node's configuration file. Both functions may be nil.
 func TopicConfigs(im *image.Image, own, file settings.Lookup) []Config {
 	return configs(im, settings.Topic, own, controllerpb.ConfigSource_CONFIG_SOURCE_TOPIC, file)
+}
+
+// WithAppConfigs adds the keys of applications to the result of [TopicConfigs]. own contains the topic's own values.
+func WithAppConfigs(configs []Config, own iter.Seq2[string, string]) []Config {
+	for key, value := range own {
+		if settings.IsApp(key) {
+			configs = append(configs, Config{settings.App(key), []ConfigValue{{value, controllerpb.ConfigSource_CONFIG_SOURCE_TOPIC}}})
+		}
+	}
+	slices.SortFunc(configs, func(a, b Config) int { return strings.Compare(a.Name, b.Name) })
+	return configs
 }
 
 // BrokerConfigs returns the settings of a broker, ordered by name. It omits settings that have no effect or no value.
@@ -131,7 +145,7 @@ func (s *Server) effective(im *image.Image, kind metadatapb.ResourceType, name s
 		if _, ok := im.TopicByName(name); !ok {
 			return nil, controllerpb.NewError(controllerpb.ErrorCode_ERROR_CODE_UNKNOWN_TOPIC_OR_PARTITION, "no topic has the name %q: `quorate topic list` shows all", name)
 		}
-		configs = TopicConfigs(im, lookup(im, topicType, name), s.source.Setting)
+		configs = WithAppConfigs(TopicConfigs(im, lookup(im, topicType, name), s.source.Setting), im.Configs(topicType, name))
 	case brokerType:
 		if name == "" {
 			configs = BrokerConfigs(im, "", nil)

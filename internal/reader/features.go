@@ -26,13 +26,14 @@ func (s *Server) DescribeFeatures(ctx context.Context, r *controllerpb.DescribeF
 		id         image.BrokerID
 		controller bool
 		features   []image.FeatureRange
+		broker     image.Broker // zero for a controller
 	}
 	var nodes []supporter
 	for c := range im.Controllers() {
-		nodes = append(nodes, supporter{c.ID, true, c.Features})
+		nodes = append(nodes, supporter{c.ID, true, c.Features, image.Broker{}})
 	}
 	for b := range im.Brokers() {
-		nodes = append(nodes, supporter{b.ID, false, b.Features})
+		nodes = append(nodes, supporter{b.ID, false, b.Features, b})
 	}
 	for _, n := range nodes {
 		for _, f := range n.features {
@@ -44,6 +45,9 @@ func (s *Server) DescribeFeatures(ctx context.Context, r *controllerpb.DescribeF
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		d := &controllerpb.FeatureDescription{Name: name, FinalizedLevel: im.Feature(name)}
 		for _, n := range nodes {
+			if n.broker.Ignores(name) {
+				continue
+			}
 			levels := image.RangeOf(n.features, name)
 			d.Nodes = append(d.Nodes, &controllerpb.FeatureSupport{NodeId: int32(n.id), Controller: n.controller, Min: levels.Min, Max: levels.Max})
 		}

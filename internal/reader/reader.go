@@ -101,7 +101,7 @@ func (s *Server) DescribeTopics(r *controllerpb.DescribeTopicsRequest, stream gr
 }
 
 func describe(im *image.Image, t image.Topic, r *controllerpb.DescribeTopicsRequest) *controllerpb.TopicDescription {
-	d := &controllerpb.TopicDescription{Name: t.Name(), TopicId: t.ID().Bytes()}
+	d := &controllerpb.TopicDescription{Name: t.Name(), TopicId: t.ID().Bytes(), Pool: t.Pool()}
 	for key, value := range im.Configs(metadatapb.ResourceType_RESOURCE_TYPE_TOPIC, t.Name()) {
 		d.Configs = append(d.Configs, &controllerpb.ConfigValue{Name: key, Value: value})
 	}

@@ -24,7 +24,8 @@ import (
 //	INVALID_CONFIG              min.insync.replicas is removed for all brokers: it can only be changed
 //	INVALID_CONFIG              cleanup.policy or unclean.leader.election.enable of an internal topic would change
 //	UNSUPPORTED_VERSION         a config of a group, while group.version is 0: older releases cannot read it
-//	UNSUPPORTED_VERSION         a flush setting, while metadata.version is below 3: older releases ignore it
+//	UNSUPPORTED_VERSION         a flush setting or a key with the prefix "app.", while metadata.version is below 3
+//	INVALID_CONFIG              a topic would have too many keys with the prefix "app."
 //	UNKNOWN_TOPIC_OR_PARTITION  the topic does not exist
 //	BROKER_ID_NOT_REGISTERED    the broker does not exist
 //	POLICY_VIOLATION            the whole request has more records or bytes than one batch may have
@@ -50,7 +51,7 @@ func AlterConfigs(v View, req *controllerpb.AlterConfigsRequest) (Decision[*cont
 	var records []*metadatapb.Record
 	for _, r := range req.GetResources() {
 		var written []*metadatapb.Record
-		err := checkResource(v.Image, r)
+		err := checkResource(v.Image, req, r)
 		if n := copies[resource{r.GetType(), r.GetName()}]; n > 1 {
 			err = controllerpb.NewError(codeInvalidRequest, "the resource %q is in the request %d times: list it once", r.GetName(), n)
 		}
@@ -100,10 +101,10 @@ func whatFollows(v View, records []*metadatapb.Record) ([]*metadatapb.Record, er
 	return d.Records, err
 }
 
-func checkResource(im *image.Image, r *controllerpb.AlterableResource) *controllerpb.Error {
+func checkResource(im *image.Image, req poolRequest, r *controllerpb.AlterableResource) *controllerpb.Error {
 	switch r.GetType() {
 	case metadatapb.ResourceType_RESOURCE_TYPE_TOPIC:
-		if _, ok := im.TopicByName(r.GetName()); !ok {
+		if _, ok := topicFor(req, im, r.GetName()); !ok {
 			return noTopicNamed(r.GetName())
 		}
 	case metadatapb.ResourceType_RESOURCE_TYPE_BROKER:
@@ -114,7 +115,7 @@ func checkResource(im *image.Image, r *controllerpb.AlterableResource) *controll
 		if err != nil || strconv.FormatInt(id, 10) != r.GetName() {
 			return controllerpb.NewError(codeInvalidRequest, "broker %q is not a number: name a broker by its id, or leave the name empty for all brokers", r.GetName())
 		}
-		if _, ok := im.Broker(image.BrokerID(id)); !ok {
+		if _, ok := brokerFor(req, im, image.BrokerID(id)); !ok {
 			return notRegistered(image.BrokerID(id))
 		}
 	case metadatapb.ResourceType_RESOURCE_TYPE_GROUP:
@@ -172,6 +173,9 @@ func alterResource(im *image.Image, r *controllerpb.AlterableResource) ([]*metad
 				write(key, nil)
 			}
 		}
+	}
+	if err := checkAppKeys(appKeysAfter(im, r, records)); err != nil {
+		return nil, err
 	}
 	slices.SortFunc(records, func(a, b *metadatapb.Record) int { return cmp.Compare(a.GetConfig().GetKey(), b.GetConfig().GetKey()) })
 	return records, nil

@@ -16,7 +16,7 @@ import (
 //	INVALID_REPLICA_ASSIGNMENT      cancel: all candidates for a clean election are replicas that the cancellation
 //	                                removes, and no original replica can be elected uncleanly
 //	INVALID_REPLICA_ASSIGNMENT      cancel: an original replica waits for a repair
-//	INVALID_REPLICA_ASSIGNMENT      start: no replicas, one that is not registered, or one twice
+//	INVALID_REPLICA_ASSIGNMENT      start: no replicas, one that is not registered in the topic's pool, or one twice
 //	INVALID_REPLICATION_FACTOR      start: the number of replicas would change, but the request forbids it (KIP-860)
 //	POLICY_VIOLATION                the whole request: more records or bytes than one batch may have
 //
@@ -36,7 +36,7 @@ func AlterPartitionReassignments(v View, req *controllerpb.AlterPartitionReassig
 	seen := make(map[image.PartitionID]bool)
 	var records []*metadatapb.Record
 	for _, r := range req.GetPartitions() {
-		id, p, err := findPartition(v.Image, r.GetTopic(), r.GetPartition())
+		id, p, err := partitionFor(req, v.Image, r.GetTopic(), r.GetPartition())
 		var record *metadatapb.Record
 		switch {
 		case err != nil:
@@ -66,7 +66,8 @@ func AlterPartitionReassignments(v View, req *controllerpb.AlterPartitionReassig
 }
 
 func (e *elector) startReassignment(id image.PartitionID, p image.Partition, replicas []int32, keepFactor bool) (*metadatapb.Record, *controllerpb.Error) {
-	target, err := checkReplicas(e.im, id.Partition, replicas)
+	topic, _ := e.im.TopicByID(id.Topic)
+	target, err := checkReplicas(e.im, topic.Pool(), id.Partition, replicas)
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 // the request. Errors are always INVALID_REPLICA_ASSIGNMENT. They are checked in this order for each partition: it
 // occurs twice, its replicas are invalid (see checkReplicas), it has another number of replicas, its number leaves a
 // gap.
-func checkAssignments(im *image.Image, assignments []*controllerpb.ReplicaAssignment, first int32, factor int) ([][]image.BrokerID, *controllerpb.Error) {
+func checkAssignments(im *image.Image, pool string, assignments []*controllerpb.ReplicaAssignment, first int32, factor int) ([][]image.BrokerID, *controllerpb.Error) {
 	lists := make([][]image.BrokerID, len(assignments))
 	for _, a := range assignments {
 		at := int64(a.GetPartition()) - int64(first)
@@ -18,7 +18,7 @@ func checkAssignments(im *image.Image, assignments []*controllerpb.ReplicaAssign
 		if inRange && lists[at] != nil {
 			return nil, controllerpb.NewError(codeInvalidReplicaAssignment, "partition %d is assigned twice: assign it once", a.GetPartition())
 		}
-		list, err := checkReplicas(im, a.GetPartition(), a.GetBrokerIds())
+		list, err := checkReplicas(im, pool, a.GetPartition(), a.GetBrokerIds())
 		if err != nil {
 			return nil, err
 		}
@@ -37,16 +37,21 @@ func checkAssignments(im *image.Image, assignments []*controllerpb.ReplicaAssign
 	return lists, nil
 }
 
-// checkReplicas returns an error for a list of replicas that is empty, contains an unregistered broker, or contains a
-// broker twice. Fenced brokers are allowed.
-func checkReplicas(im *image.Image, partition int32, brokers []int32) ([]image.BrokerID, *controllerpb.Error) {
+// checkReplicas returns an error for a list of replicas that is empty, contains a broker that is not registered in the
+// pool, or contains a broker twice. Fenced brokers are allowed.
+func checkReplicas(im *image.Image, pool string, partition int32, brokers []int32) ([]image.BrokerID, *controllerpb.Error) {
 	if len(brokers) == 0 {
 		return nil, controllerpb.NewError(codeInvalidReplicaAssignment, "partition %d has no replicas: name at least one broker", partition)
 	}
 	list := image.BrokerIDs(brokers)
 	for i, id := range list {
-		if _, ok := im.Broker(id); !ok {
+		b, ok := im.Broker(id)
+		if !ok {
 			return nil, controllerpb.NewError(codeInvalidReplicaAssignment, "partition %d names broker %v, which is not registered: name registered brokers; `quorate broker list` shows them", partition, id)
+		}
+		if b.Pool != pool {
+			return nil, controllerpb.NewError(codeInvalidReplicaAssignment, "partition %d names broker %v, which is in %s, but the topic is in %s: name brokers of the topic's pool; `quorate broker list` shows them",
+				partition, id, poolText(b.Pool), poolText(pool))
 		}
 		if image.Contains(list[:i], id) {
 			return nil, controllerpb.NewError(codeInvalidReplicaAssignment, "partition %d names broker %v twice: name it once", partition, id)

@@ -49,6 +49,9 @@ func findConfig(scope settings.Scope, name string) (*settings.Setting, error) {
 	if len(name) > topicNameMax {
 		return nil, fmt.Errorf("the name of a %s config has %d characters, the limit is %d", scopeName(scope), len(name), topicNameMax)
 	}
+	if settings.IsApp(name) {
+		return findAppConfig(scope, name)
+	}
 	s, ok := settings.Find(name)
 	ofBroker := scope != settings.Topic && scope != settings.Group
 	named := ok && (name == s.Name || name == s.BrokerName && ofBroker)
@@ -81,6 +84,9 @@ func unknownConfig(scope settings.Scope, name string) error {
 
 // checkConfig checks a value. The error names key, value and rule.
 func checkConfig(scope settings.Scope, s *settings.Setting, value string) error {
+	if settings.IsApp(s.Name) && len(value) > settings.AppValueBytesMax {
+		return fmt.Errorf("the value of topic config %s has %d bytes, the limit is %d: store less", s.Name, len(value), settings.AppValueBytesMax)
+	}
 	if err := s.Check(value); err != nil {
 		return fmt.Errorf("%s config %s=%q: %w", scopeName(scope), s.Name, controllerpb.Echo(value), err)
 	}
@@ -88,13 +94,13 @@ func checkConfig(scope settings.Scope, s *settings.Setting, value string) error 
 }
 
 // checkConfigLevel returns UNSUPPORTED_VERSION if a value needs a higher level of metadata.version. Older releases ignore
-// the flush settings, so their brokers would acknowledge unsynced records. They accept the default values.
+// the flush settings, so their brokers would acknowledge unsynced records. They accept the default values. They
+// could not change or remove the keys of applications.
 func checkConfigLevel(im *image.Image, s *settings.Setting, value string) *controllerpb.Error {
-	level := im.Feature(image.FeatureMetadataVersion)
-	if level >= image.DurabilityMetadataVersion || !slices.Contains(flushConfigs, s.Name) || value == s.Default {
-		return nil
+	if settings.IsApp(s.Name) || slices.Contains(flushConfigs, s.Name) && value != s.Default {
+		return checkDurabilityVersion(im)
 	}
-	return levelNeeded(image.FeatureMetadataVersion, image.DurabilityMetadataVersion, level)
+	return nil
 }
 
 var flushConfigs = []string{"flush.messages", "flush.ms", "internal.topics.flush.messages"}

@@ -29,7 +29,7 @@ func CreatePartitions(v View, req *controllerpb.CreatePartitionsRequest) (Decisi
 	for _, t := range req.GetTopics() {
 		copies[t.GetName()]++
 	}
-	e, brokers := newElector(v), placeableBrokers(v.Image)
+	e := newElector(v)
 	var records []*metadatapb.Record
 	for _, t := range req.GetTopics() {
 		n := copies[t.GetName()]
@@ -40,7 +40,7 @@ func CreatePartitions(v View, req *controllerpb.CreatePartitionsRequest) (Decisi
 		var added []*metadatapb.Record
 		err := topicRepeated(t.GetName(), n)
 		if n == 1 {
-			added, err = e.grow(v, t, brokers)
+			added, err = e.grow(v, req, t)
 		}
 		records = append(records, added...)
 		d.Response.Topics = append(d.Response.Topics, &controllerpb.CreatePartitionsTopicResult{Name: t.GetName(), Error: err})
@@ -68,8 +68,8 @@ func countGrowth(im *image.Image, req *controllerpb.CreatePartitionsRequest) int
 	return max(n, len(req.GetTopics()))
 }
 
-func (e *elector) grow(v View, t *controllerpb.CreatePartitionsTopic, brokers []placeable) ([]*metadatapb.Record, *controllerpb.Error) {
-	topic, ok := v.Image.TopicByName(t.GetName())
+func (e *elector) grow(v View, req poolRequest, t *controllerpb.CreatePartitionsTopic) ([]*metadatapb.Record, *controllerpb.Error) {
+	topic, ok := topicFor(req, v.Image, t.GetName())
 	if !ok {
 		return nil, noTopicNamed(t.GetName())
 	}
@@ -84,7 +84,7 @@ func (e *elector) grow(v View, t *controllerpb.CreatePartitionsTopic, brokers []
 	if len(t.GetAssignments()) > 0 && len(t.GetAssignments()) != int(added) {
 		return nil, controllerpb.NewError(codeInvalidReplicaAssignment, "%d partitions are added, but %d have assignments: assign each new partition, and no other", added, len(t.GetAssignments()))
 	}
-	lists, err := e.placeMore(v, t, topic, added, brokers)
+	lists, err := e.placeMore(v, t, topic, added)
 	if err != nil {
 		return nil, err
 	}
@@ -103,19 +103,15 @@ func (e *elector) grow(v View, t *controllerpb.CreatePartitionsTopic, brokers []
 	return records, nil
 }
 
-func (e *elector) placeMore(v View, t *controllerpb.CreatePartitionsTopic, topic image.Topic, added int32, brokers []placeable) ([][]image.BrokerID, *controllerpb.Error) {
+func (e *elector) placeMore(v View, t *controllerpb.CreatePartitionsTopic, topic image.Topic, added int32) ([][]image.BrokerID, *controllerpb.Error) {
 	first, _ := topic.Partition(0)
 	factor := len(image.Without(first.Replicas, first.RemovingReplicas...))
 	if len(t.GetAssignments()) == 0 {
-		lists, err := newPlacer(brokers, v.Rand).place(added, factor)
-		if err != nil {
-			return nil, controllerpb.NewError(codeInvalidReplicationFactor, "%v", err)
-		}
-		return lists, nil
+		return v.place(topic.Pool(), placeableBrokers(v.Image.Pool(topic.Pool())), added, factor)
 	}
 	assignments := make([]*controllerpb.ReplicaAssignment, len(t.GetAssignments()))
 	for i, list := range t.GetAssignments() {
 		assignments[i] = &controllerpb.ReplicaAssignment{Partition: int32(topic.Len() + i), BrokerIds: list.GetIds()}
 	}
-	return checkAssignments(v.Image, assignments, int32(topic.Len()), factor)
+	return checkAssignments(v.Image, topic.Pool(), assignments, int32(topic.Len()), factor)
 }

@@ -20,8 +20,11 @@ import (
 //	INVALID_TOPIC_EXCEPTION       the name differs only in '.' and '_' from an existing topic, or from one earlier in the
 //	                              request (KAFKA-2337)
 //	INVALID_REQUEST               the topic id is malformed, or belongs to another topic, existing or deleted
+//	INVALID_REQUEST               the name of the pool is invalid, or the topic is internal and names a pool
+//	UNSUPPORTED_VERSION           a pool, or a config with the prefix "app.", while metadata.version is below 3
 //	UNSUPPORTED_VERSION           the topic is internal, and a registered broker runs a release without consumer groups
-//	INVALID_CONFIG                a key without value, given twice, unknown, or with a value out of range
+//	INVALID_CONFIG                a key without value, given twice, unknown, or with a value out of range; too many
+//	                              keys with the prefix "app."
 //	INVALID_REQUEST               assignments together with a partition count or replication factor
 //	INVALID_REPLICA_ASSIGNMENT    the n assignments are not for the partitions 0 to n-1, their numbers of replicas
 //	                              differ, or one of them contains an unregistered broker, contains the same broker
@@ -34,6 +37,8 @@ import (
 // Errors for the whole request:
 //
 //	POLICY_VIOLATION              the partitions exceed the record limit or byte limit of a batch; nothing is created
+//
+// Only the brokers of the topic's pool count, and an assignment to another broker is invalid.
 //
 // If a count or factor is absent or -1, the controller's default applies (KIP-464). The sender may choose the topic id,
 // so that a repeated request finds its own topic and gets the same answer.
@@ -50,7 +55,7 @@ func CreateTopics(v View, req *controllerpb.CreateTopicsRequest) (Decision[*cont
 	}
 	c := creation{
 		view: v, copies: make(map[string]int, len(req.GetTopics())), collisions: make(map[string]string),
-		ids: make(map[image.TopicID]string), brokers: placeableBrokers(v.Image), elector: newElector(v),
+		ids: make(map[image.TopicID]string), brokers: make(map[string][]placeable), elector: newElector(v),
 	}
 	for _, t := range req.GetTopics() {
 		c.copies[t.GetName()]++
@@ -112,21 +117,13 @@ func sizeOf(records []*metadatapb.Record) int {
 }
 
 // UnfencedBrokers returns the ids of the unfenced brokers, in order.
-func UnfencedBrokers(im *image.Image) []int32 {
-	var ids []int32
-	for b := range im.Brokers() {
-		if !b.Fenced {
-			ids = append(ids, int32(b.ID))
-		}
-	}
-	return ids
-}
+func UnfencedBrokers(im *image.Image) []int32 { return UnfencedBrokersOf(im, nil) }
 
 // topicRecords returns the records of a new topic: the topic, its configs, its partitions.
-func topicRecords(name string, id image.TopicID, configs []*controllerpb.ConfigEntry, partitions []image.Partition) []*metadatapb.Record {
+func topicRecords(name, pool string, id image.TopicID, configs []*controllerpb.ConfigEntry, partitions []image.Partition) []*metadatapb.Record {
 	idBytes := id.Bytes()
 	records := make([]*metadatapb.Record, 0, 1+len(configs)+len(partitions))
-	records = append(records, &metadatapb.Record{Kind: &metadatapb.Record_Topic{Topic: &metadatapb.Topic{Name: name, TopicId: idBytes}}})
+	records = append(records, &metadatapb.Record{Kind: &metadatapb.Record_Topic{Topic: &metadatapb.Topic{Name: name, TopicId: idBytes, Pool: pool}}})
 	for _, c := range configs {
 		records = append(records, &metadatapb.Record{Kind: &metadatapb.Record_Config{Config: &metadatapb.Config{
 			ResourceType: metadatapb.ResourceType_RESOURCE_TYPE_TOPIC, ResourceName: name, Key: c.GetName(), Value: c.Value,

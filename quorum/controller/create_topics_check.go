@@ -20,8 +20,9 @@ type creation struct {
 	// are the collisionKeys of the names. The keys of ids are the topic ids.
 	collisions map[string]string
 	ids        map[image.TopicID]string
-	brokers    []placeable
-	elector    *elector
+	// brokers contains the results of placeableBrokers by pool.
+	brokers map[string][]placeable
+	elector *elector
 }
 
 // create checks one topic in the order that CreateTopics documents, and returns its records.
@@ -39,6 +40,9 @@ func (c *creation) create(t *controllerpb.CreatableTopic) ([]*metadatapb.Record,
 	}
 	t = c.view.requested(t)
 	id, err := c.checkNames(t)
+	if err == nil {
+		err = checkTopicPool(c.view.Image, t)
+	}
 	switch {
 	case err != nil:
 	case image.IsInternalTopic(name):
@@ -58,9 +62,9 @@ func (c *creation) create(t *controllerpb.CreatableTopic) ([]*metadatapb.Record,
 	c.ids[id] = name
 	configs := slices.Clone(t.GetConfigs())
 	slices.SortFunc(configs, func(a, b *controllerpb.ConfigEntry) int { return cmp.Compare(a.GetName(), b.GetName()) })
-	result.TopicId, result.Configs = id.Bytes(), configs
+	result.TopicId, result.Configs, result.Pool = id.Bytes(), configs, t.GetPool()
 	result.Partitions, result.ReplicationFactor = int32(len(partitions)), int32(len(partitions[0].Replicas))
-	return topicRecords(name, id, configs, partitions), result
+	return topicRecords(name, t.GetPool(), id, configs, partitions), result
 }
 
 // repeated handles a request that the client has sent again after the topic was created. It returns the current values
@@ -73,7 +77,7 @@ func (c *creation) repeated(t *controllerpb.CreatableTopic) *controllerpb.Creata
 	if id, err := image.UUIDFrom(t.GetTopicId()); err != nil || id != topic.ID() {
 		return nil
 	}
-	result := &controllerpb.CreatableTopicResult{Name: t.GetName(), TopicId: t.GetTopicId(), Partitions: int32(topic.Len())}
+	result := &controllerpb.CreatableTopicResult{Name: t.GetName(), TopicId: t.GetTopicId(), Partitions: int32(topic.Len()), Pool: topic.Pool()}
 	if p, ok := topic.Partition(0); ok {
 		result.ReplicationFactor = int32(len(p.Replicas))
 	}
@@ -127,7 +131,7 @@ func (c *creation) topicID(t *controllerpb.CreatableTopic) (image.TopicID, *cont
 }
 
 func checkCreationConfigs(im *image.Image, configs []*controllerpb.ConfigEntry) *controllerpb.Error {
-	seen := make(map[string]bool, len(configs))
+	seen, appKeys := make(map[string]bool, len(configs)), 0
 	for _, c := range configs {
 		if c.Value == nil {
 			return controllerpb.NewError(codeInvalidConfig, "topic config %q has no value: give one, or omit the config", c.GetName())
@@ -146,8 +150,11 @@ func checkCreationConfigs(im *image.Image, configs []*controllerpb.ConfigEntry) 
 		if err := checkConfigLevel(im, setting, c.GetValue()); err != nil {
 			return err
 		}
+		if settings.IsApp(c.GetName()) {
+			appKeys++
+		}
 	}
-	return nil
+	return checkAppKeys(appKeys)
 }
 
 // partitions returns the partitions of a new topic. Their replicas come from the request, or else from automatic
@@ -169,9 +176,9 @@ func (c *creation) partitions(t *controllerpb.CreatableTopic) ([]image.Partition
 		if count < 1 {
 			return nil, controllerpb.NewError(codeInvalidPartitions, "number of partitions is %d, must be at least 1", count)
 		}
-		var err error
-		if replicas, err = newPlacer(c.brokersFor(t.GetName()), c.view.Rand).place(count, int(factor)); err != nil {
-			return nil, controllerpb.NewError(codeInvalidReplicationFactor, "%v", err)
+		var err *controllerpb.Error
+		if replicas, err = c.view.place(t.GetPool(), c.brokersFor(t), count, int(factor)); err != nil {
+			return nil, err
 		}
 	}
 	partitions := make([]image.Partition, len(replicas))
@@ -188,12 +195,16 @@ func (c *creation) partitions(t *controllerpb.CreatableTopic) ([]image.Partition
 // brokersFor returns the brokers on which a new topic may have replicas. An internal topic must have its full
 // replication factor, so it may also have replicas on brokers that are shutting down. Like fenced brokers, they join the
 // ISR when they return.
-func (c *creation) brokersFor(topic string) []placeable {
-	if !image.IsInternalTopic(topic) {
-		return c.brokers
+func (c *creation) brokersFor(t *controllerpb.CreatableTopic) []placeable {
+	pool := c.view.Image.Pool(t.GetPool())
+	if !image.IsInternalTopic(t.GetName()) {
+		if c.brokers[t.GetPool()] == nil {
+			c.brokers[t.GetPool()] = placeableBrokers(pool)
+		}
+		return c.brokers[t.GetPool()]
 	}
-	list := make([]placeable, 0, c.view.Image.BrokerCount())
-	for b := range c.view.Image.Brokers() {
+	var list []placeable
+	for b := range pool.Brokers() {
 		list = append(list, placeableBroker(b))
 	}
 	return list
@@ -203,7 +214,7 @@ func (c *creation) assigned(t *controllerpb.CreatableTopic) ([][]image.BrokerID,
 	if orDefault(t.ReplicationFactor, -1) != -1 || orDefault(t.Partitions, -1) != -1 {
 		return nil, controllerpb.NewError(codeInvalidRequest, "assignments cannot be combined with a partition count or a replication factor: omit these two")
 	}
-	return checkAssignments(c.view.Image, t.GetAssignments(), 0, 0)
+	return checkAssignments(c.view.Image, t.GetPool(), t.GetAssignments(), 0, 0)
 }
 
 // newPartition returns the initial state of a partition. ok is false if no replica is active.

@@ -26,11 +26,12 @@ func DeleteTopics(v View, req *controllerpb.DeleteTopicsRequest) (Decision[*cont
 	if err := v.Limits.CheckAtomic(len(req.GetTopics()), 0); err != nil {
 		return d, err
 	}
-	resp := &controllerpb.DeleteTopicsResponse{UnfencedBrokers: UnfencedBrokers(v.Image)}
-	copies := countDeletions(v.Image, req.GetTopics())
+	resp := &controllerpb.DeleteTopicsResponse{}
+	copies := countDeletions(v.Image, req)
+	var names []string
 	var records []*metadatapb.Record
 	for _, t := range req.GetTopics() {
-		topic, err := findDeletable(v.Image, t)
+		topic, err := findDeletable(v.Image, req, t)
 		if err == nil && copies[topic.ID()] > 1 {
 			err = topicRepeated(topic.Name(), copies[topic.ID()])
 		}
@@ -40,6 +41,7 @@ func DeleteTopics(v View, req *controllerpb.DeleteTopicsRequest) (Decision[*cont
 		result := &controllerpb.DeletableTopicResult{Name: t.Name, TopicId: t.GetTopicId(), Error: err}
 		if err == nil {
 			name := topic.Name()
+			names = append(names, name)
 			result.Name, result.TopicId = &name, topic.ID().Bytes()
 			records = append(records, &metadatapb.Record{Kind: &metadatapb.Record_RemoveTopic{RemoveTopic: &metadatapb.RemoveTopic{TopicId: topic.ID().Bytes()}}})
 		}
@@ -48,7 +50,7 @@ func DeleteTopics(v View, req *controllerpb.DeleteTopicsRequest) (Decision[*cont
 	if err := v.Limits.CheckAtomic(len(records), sizeOf(records)); err != nil {
 		return Decision[*controllerpb.DeleteTopicsResponse]{}, err
 	}
-	resp.MetadataOffset = int64(v.lastOffset())
+	resp.MetadataOffset, resp.UnfencedBrokers = int64(v.lastOffset()), UnfencedBrokersOf(v.Image, names)
 	if req.GetValidateOnly() {
 		resp.Records = records
 	} else {
@@ -74,7 +76,7 @@ func checkTransactionState(t image.Topic) *controllerpb.Error {
 	return controllerpb.NewError(codeTopicDeletionDisabled, "topic %s is in use: without it, nothing ends open transactions, and they block consumers. It can be deleted only if a partition has lost its leader", t.Name())
 }
 
-func findDeletable(im *image.Image, t *controllerpb.DeletableTopic) (image.Topic, *controllerpb.Error) {
+func findDeletable(im *image.Image, req poolRequest, t *controllerpb.DeletableTopic) (image.Topic, *controllerpb.Error) {
 	var none image.Topic
 	switch {
 	case t.Name == nil && len(t.GetTopicId()) == 0:
@@ -82,7 +84,7 @@ func findDeletable(im *image.Image, t *controllerpb.DeletableTopic) (image.Topic
 	case t.Name != nil && len(t.GetTopicId()) != 0:
 		return none, controllerpb.NewError(codeInvalidRequest, "both a topic name and a topic id are given: omit one of them")
 	case t.Name != nil:
-		if topic, ok := im.TopicByName(t.GetName()); ok {
+		if topic, ok := topicFor(req, im, t.GetName()); ok {
 			return topic, nil
 		}
 		return none, noTopicNamed(t.GetName())
@@ -91,16 +93,16 @@ func findDeletable(im *image.Image, t *controllerpb.DeletableTopic) (image.Topic
 	if err != nil {
 		return none, controllerpb.NewError(codeUnknownTopicID, "%v", err)
 	}
-	if topic, ok := im.TopicByID(id); ok {
+	if topic, ok := im.TopicByID(id); ok && (topic.Pool() == "" || !req.GetDefaultPoolOnly()) {
 		return topic, nil
 	}
 	return none, controllerpb.NewError(codeUnknownTopicID, "no topic has the id %v: `quorate topic list` shows all", id)
 }
 
-func countDeletions(im *image.Image, topics []*controllerpb.DeletableTopic) map[image.TopicID]int {
-	copies := make(map[image.TopicID]int, len(topics))
-	for _, t := range topics {
-		if topic, err := findDeletable(im, t); err == nil {
+func countDeletions(im *image.Image, req *controllerpb.DeleteTopicsRequest) map[image.TopicID]int {
+	copies := make(map[image.TopicID]int, len(req.GetTopics()))
+	for _, t := range req.GetTopics() {
+		if topic, err := findDeletable(im, req, t); err == nil {
 			copies[topic.ID()]++
 		}
 	}

@@ -41,7 +41,7 @@ func ElectLeaders(v View, req *controllerpb.ElectLeadersRequest) (Decision[*cont
 	seen := make(map[image.PartitionID]bool)
 	var records []*metadatapb.Record
 	for _, t := range electables(req, v.Image) {
-		id, p, err := findPartition(v.Image, t.GetTopic(), t.GetPartition())
+		id, p, err := partitionFor(req, v.Image, t.GetTopic(), t.GetPartition())
 		result := &controllerpb.ElectLeadersResult{Topic: t.GetTopic(), Partition: t.GetPartition()}
 		var record *metadatapb.Record
 		switch {

@@ -15,7 +15,8 @@ import (
 //   - If the node does not declare a feature, it only supports level 0 of this feature.
 //   - If a declared feature has no finalized level, the level is 0. The declared range must then start at 0. This also
 //     applies to features that this controller does not know.
-func checkFeatures(im *image.Image, declared []*metadatapb.FeatureRange) error {
+//   - A broker outside the default pool need not declare the features for Kafka clients (see [image.Broker.Ignores]).
+func checkFeatures(im *image.Image, declared []*metadatapb.FeatureRange, pool string) error {
 	if len(declared) > featuresMax {
 		return controllerpb.Refuse(codeInvalidRegistration, "%d features are declared, the limit is %d", len(declared), featuresMax)
 	}
@@ -39,7 +40,7 @@ func checkFeatures(im *image.Image, declared []*metadatapb.FeatureRange) error {
 		}
 	}
 	for name, level := range im.Features() {
-		if level > 0 && !declares(declared, name) {
+		if level > 0 && !declares(declared, name) && !(image.Broker{Pool: pool}).Ignores(name) {
 			return controllerpb.Refuse(codeUnsupportedVersion,
 				"feature %s is finalized at level %d, but the node does not support it: run a release that supports it", name, level)
 		}
@@ -101,7 +102,9 @@ func checkSupport(v View, name string, level int32) error {
 		add("controller", c.ID, c.Features)
 	}
 	for b := range v.Image.Brokers() {
-		add("broker", b.ID, b.Features)
+		if !b.Ignores(name) {
+			add("broker", b.ID, b.Features)
+		}
 	}
 	if !slices.ContainsFunc(groups, func(g supportedBy) bool { return !g.levels.Holds(level) }) {
 		for _, id := range v.Members {
@@ -162,7 +165,7 @@ func CheckLevels(im *image.Image, records []*metadatapb.Record) error {
 			return refusedBy(levelNeeded(image.FeatureMetadataVersion, first, version))
 		case version < image.SecurityMetadataVersion && needsSecurityVersion(r):
 			return refusedBy(levelNeeded(image.FeatureMetadataVersion, image.SecurityMetadataVersion, version))
-		case version < image.DurabilityMetadataVersion && (r.GetReplicaDamage() != nil || needsRecovery(r)):
+		case version < image.DurabilityMetadataVersion && (r.GetReplicaDamage() != nil || needsRecovery(r) || needsPools(r)):
 			return refusedBy(levelNeeded(image.FeatureMetadataVersion, image.DurabilityMetadataVersion, version))
 		case elr < first && namesELR(r):
 			return refusedBy(levelNeeded(image.FeatureEligibleLeaderReplicas, first, elr))

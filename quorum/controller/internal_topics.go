@@ -55,13 +55,13 @@ func (d Defaults) internal(topic string) InternalTopic {
 
 // requested returns the topic that a request creates. For an internal topic it replaces everything except the name and
 // the topic id: partitions, replication factor and configs are those of [Defaults]. The replication factor is at most
-// the number of registered brokers, fenced ones included.
+// the number of brokers in the default pool, fenced ones included.
 func (v View) requested(t *controllerpb.CreatableTopic) *controllerpb.CreatableTopic {
 	if !image.IsInternalTopic(t.GetName()) {
 		return t
 	}
 	s := v.Defaults.internal(t.GetName())
-	factor := max(1, min(s.ReplicationFactor, int32(v.Image.BrokerCount())))
+	factor := max(1, min(s.ReplicationFactor, int32(brokerCount(v.Image.DefaultPool()))))
 	minimum := 1
 	if factor >= internalSafeFactor {
 		minimum = internalMinInsyncReplicas
@@ -74,7 +74,7 @@ func (v View) requested(t *controllerpb.CreatableTopic) *controllerpb.CreatableT
 		return &controllerpb.ConfigEntry{Name: name, Value: &value}
 	}
 	return &controllerpb.CreatableTopic{
-		Name: t.GetName(), TopicId: t.GetTopicId(), Partitions: &s.Partitions, ReplicationFactor: &factor,
+		Name: t.GetName(), TopicId: t.GetTopicId(), Pool: t.GetPool(), Partitions: &s.Partitions, ReplicationFactor: &factor,
 		Configs: []*controllerpb.ConfigEntry{
 			config(configCleanupPolicy, "compact"), config("compression.type", compression),
 			config(configMinInsyncReplicas, strconv.Itoa(minimum)), config("segment.bytes", strconv.FormatInt(s.SegmentBytes, 10)),
@@ -86,7 +86,7 @@ func (v View) requested(t *controllerpb.CreatableTopic) *controllerpb.CreatableT
 // checkReleases returns UNSUPPORTED_VERSION if a registered broker runs a release without consumer groups. Such a broker
 // could not coordinate groups, nor follow a compacted log. So groups and transactions work when all brokers are upgraded.
 func checkReleases(im *image.Image, topic string) *controllerpb.Error {
-	for b := range im.Brokers() {
+	for b := range im.DefaultPool().Brokers() {
 		if image.RangeOf(b.Features, image.FeatureGroupVersion).Max == 0 {
 			return controllerpb.NewError(codeUnsupportedVersion, "topic %s cannot be created yet, because broker %v runs a release without consumer groups: upgrade it, or unregister it", topic, b.ID)
 		}
@@ -167,7 +167,7 @@ func newExtension(e *elector, t image.Topic, factor int) *extension {
 		elector: e, topic: t, factor: factor, racks: map[image.BrokerID]string{},
 		replicas: map[image.BrokerID]int{}, preferred: map[image.BrokerID]int{},
 	}
-	for _, b := range placeableBrokers(e.im) {
+	for _, b := range placeableBrokers(e.im.DefaultPool()) {
 		x.racks[b.id] = b.rack
 		if !b.fenced {
 			x.replicas[b.id] = 0

@@ -209,12 +209,13 @@ func (lv Liveness) Stale(im *image.Image, now time.Time, timeout time.Duration) 
 	return ids
 }
 
-// LowestActiveOffset returns the lowest offset up to which the active brokers have applied the metadata. The broker
-// with the id except is not included. It returns [image.NoOffset] if one of these brokers has not reported an offset,
+// LowestActiveOffset returns the lowest offset up to which the active brokers have applied the metadata. It includes
+// only the other brokers in the pool of the broker except. It returns [image.NoOffset] if one of these brokers has not reported an offset,
 // and the largest possible offset if there are no such brokers.
 func (lv Liveness) LowestActiveOffset(im *image.Image, except image.BrokerID) image.MetadataOffset {
 	lowest := image.MetadataOffset(math.MaxInt64)
-	for b := range im.Brokers() {
+	self, _ := im.Broker(except)
+	for b := range im.Pool(self.Pool).Brokers() {
 		if b.ID == except || !b.IsActive() {
 			continue
 		}

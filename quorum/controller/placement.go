@@ -56,11 +56,11 @@ type placeable struct {
 	fenced bool
 }
 
-// placeableBrokers returns the registered brokers except those in controlled shutdown (KIP-841). Fenced brokers are
+// placeableBrokers returns the brokers of a pool except those in controlled shutdown (KIP-841). Fenced brokers are
 // included, even if they have stopped.
-func placeableBrokers(im *image.Image) []placeable {
+func placeableBrokers(pool image.Pool) []placeable {
 	var list []placeable
-	for b := range im.Brokers() {
+	for b := range pool.Brokers() {
 		if !b.InControlledShutdown || b.Fenced {
 			list = append(list, placeableBroker(b))
 		}

@@ -19,6 +19,9 @@ import (
 //	DUPLICATE_BROKER_REGISTRATION   another incarnation has a session and is not shutting down (KAFKA-16952, KAFKA-19047)
 //	INVALID_REGISTRATION            the directory belongs to another broker, or changed within one incarnation; or an
 //	                                incarnation that is not fenced reports lost replicas
+//	INVALID_REGISTRATION            the pool's name is invalid; the probe listener is not a listener; or the id has
+//	                                replicas, or data of deleted topics, in another pool
+//	UNSUPPORTED_VERSION             a pool other than the default one, while metadata.version is below 3
 //	UNSUPPORTED_VERSION             a finalized feature level is outside the declared range
 //	OFFSET_NOT_AVAILABLE            retriable: the broker checked its logs with a metadata image that is too old
 //	                                (see checkJudgedOffset) or of an older lineage
@@ -104,7 +107,7 @@ func amendRegistration(v View, req *controllerpb.RegisterBrokerRequest, r *regis
 	}
 	left := len(d.Records)
 	d.Response = &controllerpb.RegisterBrokerResponse{BrokerEpoch: int64(old.Epoch), RegistrationOffset: int64(old.RegistrationOffset)}
-	if left == 0 && sameRegistration(old, req) {
+	if left == 0 && sameRegistration(old, req) && old.ProbeListener == probeListener(v.Image, req) {
 		return d
 	}
 	record := newRegistration(v.Image, req)
@@ -148,7 +151,7 @@ func newRegistration(im *image.Image, req *controllerpb.RegisterBrokerRequest) *
 	}
 	return &metadatapb.RegisterBroker{
 		BrokerId: req.GetBrokerId(), IncarnationId: req.GetIncarnationId(), DirectoryId: req.GetDirectoryId(),
-		Listeners: listeners, Rack: req.Rack, Features: features,
+		Listeners: listeners, Rack: req.Rack, Features: features, Pool: req.GetPool(), ProbeListener: probeListener(im, req),
 		StopKind: req.GetStopKind(), PreviousBrokerEpoch: req.PreviousBrokerEpoch,
 	}
 }

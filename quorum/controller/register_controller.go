@@ -59,5 +59,5 @@ func checkController(v View, req *controllerpb.RegisterControllerRequest) error 
 	if id := image.BrokerID(req.GetControllerId()); v.Image.IsRemovedController(id, directory) {
 		return removedForGood(id, directory)
 	}
-	return checkFeatures(v.Image, req.GetFeatures())
+	return checkFeatures(v.Image, req.GetFeatures(), "")
 }

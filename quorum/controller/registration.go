@@ -68,7 +68,10 @@ func checkRegistration(v View, req *controllerpb.RegisterBrokerRequest) (*regist
 		return nil, controllerpb.Refuse(codeInvalidRegistration,
 			"broker %v reports %d replicas as lost, but is already unfenced: lost replicas must be reported before; restart the broker", r.id, len(r.lost))
 	}
-	if err := checkFeatures(v.Image, req.GetFeatures()); err != nil {
+	if err := checkBrokerPool(v.Image, req, r); err != nil {
+		return nil, err
+	}
+	if err := checkFeatures(v.Image, req.GetFeatures(), req.GetPool()); err != nil {
 		return nil, err
 	}
 	r.forgotten = !r.known && isCountedOn(v.Image, r.id)

@@ -16,7 +16,7 @@ import (
 func (s *script) operator() string {
 	switch s.d.Cmd {
 	case "unregister":
-		req := &controllerpb.UnregisterBrokerRequest{BrokerId: int32(s.int("id", 0)), ValidateOnly: s.has("validate-only")}
+		req := &controllerpb.UnregisterBrokerRequest{BrokerId: int32(s.int("id", 0)), ValidateOnly: s.has("validate-only"), DefaultPoolOnly: s.has("kafka")}
 		d, err := controller.UnregisterBroker(s.h.view(), req)
 		return carryOut(s.h, d, err) + s.wouldWrite(d.Response.GetRecords()) + reasonLines(d.Reasons)
 	case "begin-lineage": // as an offline recovery does
@@ -117,7 +117,7 @@ func partitionResults[R partitionResult](results []R) string {
 
 // elect runs "elect [preferred | unclean] [all]" with one line for each partition: TOPIC-N [candidate=N].
 func (s *script) elect() string {
-	req := &controllerpb.ElectLeadersRequest{ValidateOnly: s.has("validate-only"), AllPartitions: s.has("all")}
+	req := &controllerpb.ElectLeadersRequest{ValidateOnly: s.has("validate-only"), AllPartitions: s.has("all"), DefaultPoolOnly: s.has("kafka")}
 	switch {
 	case s.has("unclean"):
 		req.Type = controllerpb.ElectionType_ELECTION_TYPE_UNCLEAN
@@ -140,7 +140,7 @@ func (s *script) elect() string {
 
 // grow runs "grow" with one line for each topic: TOPIC COUNT [LIST;LIST].
 func (s *script) grow() string {
-	req := &controllerpb.CreatePartitionsRequest{ValidateOnly: s.has("validate-only")}
+	req := &controllerpb.CreatePartitionsRequest{ValidateOnly: s.has("validate-only"), DefaultPoolOnly: s.has("kafka")}
 	for _, f := range s.lines() {
 		n, _ := strconv.ParseInt(f[1], 10, 32)
 		t := &controllerpb.CreatePartitionsTopic{Name: f[0], Count: int32(n)}
@@ -165,7 +165,7 @@ func (s *script) grow() string {
 
 // reassign runs "reassign [keep-factor]" with one line for each partition: TOPIC-N to=1,2 or TOPIC-N cancel.
 func (s *script) reassign() string {
-	req := &controllerpb.AlterPartitionReassignmentsRequest{ValidateOnly: s.has("validate-only"), KeepReplicationFactor: s.has("keep-factor")}
+	req := &controllerpb.AlterPartitionReassignmentsRequest{ValidateOnly: s.has("validate-only"), KeepReplicationFactor: s.has("keep-factor"), DefaultPoolOnly: s.has("kafka")}
 	for _, f := range s.lines() {
 		t := &controllerpb.ReassignablePartition{}
 		t.Topic, t.Partition = s.topicPartition(f[0])
@@ -185,7 +185,7 @@ func (s *script) reassign() string {
 // alterConfigs runs "alter-configs [replace]" with one line for each resource: topic=NAME, broker=ID or cluster, then
 // KEY=VALUE, -KEY, KEY+=VALUE or KEY-=VALUE. KEY! is a key without a value.
 func (s *script) alterConfigs() string {
-	req := &controllerpb.AlterConfigsRequest{ValidateOnly: s.has("validate-only")}
+	req := &controllerpb.AlterConfigsRequest{ValidateOnly: s.has("validate-only"), DefaultPoolOnly: s.has("kafka")}
 	for _, f := range s.lines() {
 		r := &controllerpb.AlterableResource{Type: metadatapb.ResourceType_RESOURCE_TYPE_BROKER, Replace: s.has("replace")}
 		switch kind, name, _ := strings.Cut(f[0], "="); kind {

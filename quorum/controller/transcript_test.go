@@ -307,6 +307,7 @@ func (s *script) register() string {
 	if s.has("port") {
 		req.Listeners[0].Port = uint32(s.int("port", 0))
 	}
+	req.Pool, req.ProbeListener = topicName(s.text("pool", "")), s.text("probe", "")
 	s.features(&req.Features)
 	if topic := s.text("lost", ""); topic != "" {
 		id := uuid(topic)

@@ -73,6 +73,8 @@ func (s *script) creatable(t *controllerpb.CreatableTopic, key, value string) {
 	case "id":
 		id := uuid(value)
 		t.TopicId = id[:]
+	case "pool":
+		t.Pool = topicName(value)
 	case "raw-id":
 		t.TopicId = []byte(value)
 	case "unset":
@@ -90,7 +92,7 @@ func (s *script) creatable(t *controllerpb.CreatableTopic, key, value string) {
 
 // delete runs "delete" with one line for each topic: [name=NAME] [id=ID].
 func (s *script) delete() string {
-	req := &controllerpb.DeleteTopicsRequest{ValidateOnly: s.has("validate-only")}
+	req := &controllerpb.DeleteTopicsRequest{ValidateOnly: s.has("validate-only"), DefaultPoolOnly: s.has("kafka")}
 	for _, f := range s.lines() {
 		t := &controllerpb.DeletableTopic{}
 		for _, w := range f {

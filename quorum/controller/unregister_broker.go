@@ -18,7 +18,7 @@ import (
 func UnregisterBroker(v View, req *controllerpb.UnregisterBrokerRequest) (Decision[*controllerpb.UnregisterBrokerResponse], error) {
 	var d Decision[*controllerpb.UnregisterBrokerResponse]
 	id := image.BrokerID(req.GetBrokerId())
-	b, ok := v.Image.Broker(id)
+	b, ok := brokerFor(req, v.Image, id)
 	if !ok {
 		return d, &controllerpb.RefusedError{Err: notRegistered(id)}
 	}

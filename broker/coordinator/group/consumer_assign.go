@@ -66,7 +66,7 @@ func (d *draft) resolveRegexes(group string) {
 			continue // written by a version with other rules: it matches no topic
 		}
 		v := regexValue{offset: int64(d.metadata.Offset()), timeMs: d.now.UnixMilli()}
-		for t := range d.metadata.Topics() {
+		for t := range d.metadata.DefaultPool().Topics() {
 			if compiled.MatchString(t.Name()) && (d.mayDescribe == nil || d.mayDescribe(d.metadata, t.Name())) {
 				v.topics = append(v.topics, t.Name())
 			}
@@ -87,7 +87,7 @@ func (s *State) subscribedTopics(group string) []image.Topic {
 	}
 	var out []image.Topic
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if t, ok := s.metadata.TopicByName(name); ok {
+		if t, ok := s.metadata.DefaultPool().TopicByName(name); ok {
 			out = append(out, t)
 		}
 	}
@@ -141,7 +141,7 @@ func (d *draft) assign(id string) {
 func (s *State) topicIDs(names []string) []image.TopicID {
 	var ids []image.TopicID
 	for _, name := range names {
-		if t, ok := s.metadata.TopicByName(name); ok {
+		if t, ok := s.metadata.DefaultPool().TopicByName(name); ok {
 			ids = append(ids, t.ID())
 		}
 	}

@@ -139,9 +139,9 @@ func (s *State) topic(name string, id image.TopicID, byID bool) (topic, *kerr.Er
 	switch {
 	case s.metadata == nil:
 	case byID:
-		t, ok = s.metadata.TopicByID(id)
+		t, ok = s.metadata.DefaultPool().TopicByID(id)
 	default:
-		t, ok = s.metadata.TopicByName(name)
+		t, ok = s.metadata.DefaultPool().TopicByName(name)
 	}
 	switch {
 	case ok:

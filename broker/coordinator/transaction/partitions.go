@@ -68,7 +68,7 @@ func (s *State) addPartitionsToTxn(now time.Time, r *kmsg.AddPartitionsToTxnRequ
 	refused := false
 	for _, rt := range r.Topics {
 		topics = append(topics, kmsg.TxnMetadataValueTopic{Topic: rt.Topic, Partitions: rt.Partitions})
-		topic, ok := s.image.TopicByName(rt.Topic)
+		topic, ok := s.image.DefaultPool().TopicByName(rt.Topic)
 		result := kmsg.AddPartitionsToTxnResponseTopic{Topic: rt.Topic}
 		for _, p := range rt.Partitions {
 			item := kmsg.AddPartitionsToTxnResponseTopicPartition{Partition: p, ErrorCode: kerr.OperationNotAttempted.Code}

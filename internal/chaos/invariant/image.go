@@ -30,6 +30,7 @@ var Always = []Predicate{
 	{"RecoveringAlone", eachPartition(recoveringAlone)},
 	{"ReassignmentSetsWithinReplicas", eachPartition(reassignmentSetsWithinReplicas)},
 	{"DirectoryOfOneBroker", directoryOfOneBroker},
+	{"ReplicasInPool", replicasInPool},
 }
 
 // Derived contains further conditions that are true after every record. They compare the image with one that is built
@@ -77,6 +78,19 @@ func eachPartition(holds func(*image.Image, image.Partition) error) func(*image.
 		}
 		return nil
 	}
+}
+
+func replicasInPool(im *image.Image) error {
+	for t := range im.Topics() {
+		for i, p := range t.Partitions() {
+			for _, id := range p.Replicas {
+				if b, ok := im.Broker(id); ok && b.Pool != t.Pool() {
+					return fmt.Errorf("%s-%d is in pool %q, and its replica %v in pool %q", t.Name(), i, t.Pool(), id, b.Pool)
+				}
+			}
+		}
+	}
+	return nil
 }
 
 func leaderInISR(_ *image.Image, p image.Partition) error {

@@ -75,7 +75,7 @@ func TestImagePredicatesFail(t *testing.T) {
 		"ReassignmentSetsWithinReplicas": {Replicas: []int32{1, 2}, Isr: []int32{1}, Leader: ptr(int32(1)), AddingReplicas: []int32{3}},
 		"LeaderlessOnlyIfNoneCanLead":    {Replicas: []int32{1, 2}, Isr: []int32{1}},
 	}
-	elsewhere := []string{"ISRWithinReplicas", "DirectoryOfOneBroker", "IndexesEqualRecomputation", "SnapshotRoundTrip"}
+	elsewhere := []string{"ISRWithinReplicas", "DirectoryOfOneBroker", "ReplicasInPool", "IndexesEqualRecomputation", "SnapshotRoundTrip"}
 	for _, p := range slices.Concat(invariant.Always, invariant.Derived, invariant.AtRest) {
 		if violations[p.Name] == nil && !slices.Contains(elsewhere, p.Name) {
 			t.Errorf("no image violates %s", p.Name)
@@ -89,6 +89,12 @@ func TestImagePredicatesFail(t *testing.T) {
 	t.Run("last known", func(t *testing.T) {
 		im := after(t, base(t), partition(&metadatapb.Partition{Replicas: []int32{1, 2}, LastKnownElr: []int32{1}}))
 		wantBroken(t, "LeaderlessOnlyIfNoneCanLead", invariant.Rest(im))
+	})
+	t.Run("ReplicasInPool", func(t *testing.T) {
+		other := broker(4, true, 9)
+		other.GetRegisterBroker().Pool = "kv"
+		mixed := partition(&metadatapb.Partition{Replicas: []int32{1, 4}, Isr: []int32{1}, Leader: ptr(int32(1))})
+		wantBroken(t, "ReplicasInPool", invariant.Image(after(t, base(t), other, mixed)))
 	})
 	t.Run("DirectoryOfOneBroker", func(t *testing.T) {
 		twin := broker(4, true, 9)

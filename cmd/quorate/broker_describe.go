@@ -98,6 +98,9 @@ func (a *app) showBroker(offset int64, b *controllerpb.BrokerDescription) {
 		{"State", a.stateText(r) + " since " + a.timeText(r.GetStateSinceMs())},
 		{"Rack", r.GetRack()},
 	}
+	if r.GetPool() != "" {
+		details = append(details, [2]string{"Pool", r.GetPool()})
+	}
 	for _, l := range r.GetListeners() {
 		details = append(details, [2]string{l.GetName(), strings.TrimSpace(listenerAddress(r, l.GetName()) + " " + l.GetSecurityProtocol())})
 	}

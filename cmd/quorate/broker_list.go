@@ -53,13 +53,18 @@ func (a *app) brokerList(ctx context.Context, r *readFlags) error {
 		a.print(object{{"metadataOffset", resp.GetMetadataOffset()}, {"brokers", out}, {"lineage", resp.GetLineage()}, {"lineageConfirmed", !resp.GetLineageUnconfirmed()}})
 		return nil
 	}
-	t := a.newTable([]string{"ID", "STATE", "SINCE", "KAFKA", "LEADERS", "REPLICAS", "LAST HEARTBEAT"}, "RACK", "EPOCH", "GRPC", "HTTP", "OFFSET", "CHAIN")
+	t := a.newTable([]string{"ID", poolColumn, "STATE", "SINCE", "KAFKA", "LEADERS", "REPLICAS", "LAST HEARTBEAT"}, "RACK", "EPOCH", "GRPC", "HTTP", "OFFSET", "CHAIN")
 	for _, b := range resp.GetBrokers() {
 		r := b.GetRegistration()
-		t.row(strconv.Itoa(int(r.GetBrokerId())), a.stateText(r), a.timeText(r.GetStateSinceMs()), image.ClientAddress(r.GetListeners()),
+		kafka := ""
+		if r.GetPool() == "" {
+			kafka = image.ClientAddress(r.GetListeners())
+		}
+		t.row(strconv.Itoa(int(r.GetBrokerId())), poolText(r.GetPool()), a.stateText(r), a.timeText(r.GetStateSinceMs()), kafka,
 			strconv.Itoa(int(b.GetLeaders())), strconv.Itoa(int(b.GetReplicas())), ageText(b.GetLastHeartbeatMs()),
 			r.GetRack(), strconv.FormatInt(r.GetBrokerEpoch(), 10), listenerAddress(r, "GRPC"), listenerAddress(r, "HTTP"), offsetText(b.GetMetadataOffset()), chain(b.GetChain()))
 	}
+	t.hideDefaultPool()
 	t.print()
 	a.printOffset(resp.GetMetadataOffset())
 	return nil
@@ -87,5 +92,6 @@ func brokerJSON(b *controllerpb.BrokerDescription) object {
 		{"id", r.GetBrokerId()}, {"epoch", r.GetBrokerEpoch()}, {"incarnationId", uuid(r.GetIncarnationId())}, {"directoryId", uuid(r.GetDirectoryId())},
 		{"state", inspect.BrokerState(r)}, {"rack", rack}, {"listeners", listeners}, {"stateSinceMs", r.GetStateSinceMs()}, {"lastHeartbeatMs", b.GetLastHeartbeatMs()},
 		{"metadataOffset", b.GetMetadataOffset()}, {"chain", chain(b.GetChain())}, {"leaders", b.GetLeaders()}, {"replicas", b.GetReplicas()},
+		{"pool", r.GetPool()},
 	}
 }

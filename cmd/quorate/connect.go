@@ -197,6 +197,7 @@ func (a *app) addressOf(ctx context.Context, c *client.Client, id int32) (string
 			if address := grpcAddress(b.GetRegistration()); address != "" {
 				return address, nil
 			}
+			return "", refused(controllerpb.ErrorCode_ERROR_CODE_INVALID_REQUEST, "broker %d is another program, and does not serve reads of its metadata; name another node", id)
 		}
 	}
 	return "", refused(controllerpb.ErrorCode_ERROR_CODE_BROKER_ID_NOT_REGISTERED,
@@ -221,8 +222,8 @@ func (a *app) anyBrokers(ctx context.Context, c *client.Client, addresses []stri
 	return nil, last
 }
 
-// grpcAddress returns the address of a broker's GRPC listener, or "" if it has none.
-func grpcAddress(r *metadatapb.RegisterBroker) string { return listenerAddress(r, "GRPC") }
+// grpcAddress returns the address of a broker's GRPC listener, or "" if it does not serve Quorate's gRPC services.
+func grpcAddress(r *metadatapb.RegisterBroker) string { return inspect.NodeAddress(r) }
 
 // listenerAddress returns the address of the broker's listener with this name, or "" if it has none.
 func listenerAddress(r *metadatapb.RegisterBroker, name string) string {

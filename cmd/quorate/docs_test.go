@@ -60,6 +60,9 @@ func TestConfigurationPage(t *testing.T) {
 	}
 	section("Topics", "Change them at run time with `quorate config set --topic NAME` or, for all topics without their own value,\n"+
 		"`quorate config set --broker-defaults`. A value in a node's file applies only if neither is set.", settings.Topics)
+	fmt.Fprintf(&b, "\nKeys with the prefix `%s` belong to applications, and are stored without interpretation. A topic can have %d of them, each with a value of at most\n"+
+		"%d bytes. Their names have the same characters and length as those of topics. They need level 3 of `metadata.version`.\n",
+		settings.AppPrefix, settings.AppKeysMax, settings.AppValueBytesMax)
 	section("Nodes", "A node reads these keys when it starts.", settings.Node)
 
 	b.WriteString("\n## Refused\n\nOnly the default of these keys is accepted, because ignoring another value would weaken security, durability or retention.\n\n| key | default | reason |\n| --- | --- | --- |\n")

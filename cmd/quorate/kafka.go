@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,6 +41,7 @@ func (a *app) kafka(ctx context.Context, f func(context.Context, *kgo.Client) er
 	if err != nil {
 		return err
 	}
+	brokers = slices.DeleteFunc(brokers, func(b *controllerpb.BrokerDescription) bool { return b.GetRegistration().GetPool() != "" })
 	client, err := inspect.Kafka{Network: a.env.Network, TLS: store, Login: login}.Connect(ctx, brokers,
 		kgo.ClientID("quorate"), kgo.RetryTimeout(max(a.timeout-kafkaReport, a.timeout/2)))
 	switch {

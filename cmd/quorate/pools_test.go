@@ -36,10 +36,8 @@ func (d *disks) join(id int32, pool string, listeners ...string) *otherBroker {
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	var status struct{ ClusterID string }
-	d.decode("quorum status -o json", &status)
 	request := &controllerpb.RegisterBrokerRequest{
-		ClusterId: status.ClusterID, BrokerId: id, IncarnationId: id16(byte(id)), DirectoryId: id16(byte(id)), Pool: pool,
+		ClusterId: d.Access().ClusterID, BrokerId: id, IncarnationId: id16(byte(id)), DirectoryId: id16(byte(id)), Pool: pool,
 		StopKind: metadatapb.StopKind_STOP_KIND_NEVER_RAN, Features: image.DeclaredFeatures(),
 	}
 	for _, name := range listeners {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -38,7 +39,7 @@ func (a *app) status(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(s.Lost) > 0 {
+	if slices.ContainsFunc(s.Lost, func(p inspect.LostPartition) bool { return p.Pool == "" }) {
 		a.addGroupsBeyondLosses(ctx, s)
 	}
 	if a.json() {
@@ -81,6 +82,9 @@ func (a *app) printStatus(s *inspect.Status) {
 		{"Partitions", fmt.Sprintf("%d, %d without leader, %d under-replicated, %d moving", p.Total, p.Leaderless, p.UnderReplicated, p.Moving)},
 		{"Disk", disk},
 	}
+	for _, p := range s.Pools() {
+		details = append(details, [2]string{"Pool " + poolText(p.Name), fmt.Sprintf("%d of %d brokers in service, leading %s", p.Registered-len(p.Fenced), p.Registered, withNoun(p.Leaders, "partition"))})
+	}
 	if text := s.InsecureText(); text != "" {
 		details = append(details, [2]string{"Insecure", a.alert(text + ": other machines need no authentication")})
 	}
@@ -118,6 +122,6 @@ func statusJSON(s *inspect.Status) object {
 		{"controllers", object{{"active", s.Quorum.Active}, {"voters", voters}, {"answering", answering}, {"lagRecords", lag}}},
 		{"brokers", object{{"registered", len(s.Brokers)}, {"fenced", s.Fenced()}}},
 		{"partitions", object{{"total", p.Total}, {"leaderless", p.Leaderless}, {"underReplicated", p.UnderReplicated}, {"moving", p.Moving}}},
-		{"disks", disks}, {"attention", needs}, {"insecure", insecure},
+		{"disks", disks}, {"attention", needs}, {"insecure", insecure}, {"pools", poolsJSON(s.Pools())},
 	}
 }

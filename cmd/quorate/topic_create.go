@@ -15,7 +15,7 @@ import (
 
 type topicCreate struct {
 	partitions, replicationFactor int32
-	assignment                    string
+	assignment, pool              string
 	configs                       []string
 	change                        changeFlags
 }
@@ -25,16 +25,18 @@ func (a *app) topicCreateCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "create NAME...",
 		Short: "Create topics",
-		Long: "Create topics, and wait until every unfenced broker has created its replicas and every partition has a leader. Without\n" +
-			"--partitions or --replication-factor, the defaults of the cluster apply.",
+		Long: "Create topics, and wait until every unfenced broker of their pool has created its replicas and every partition has a\n" +
+			"leader. Without --partitions or --replication-factor, the defaults of the cluster apply.",
 		Example: "  quorate topic create orders --partitions 12 --replication-factor 3 --config min.insync.replicas=2\n" +
-			"  quorate topic create pinned --replica-assignment 1:2:3,2:3:1",
+			"  quorate topic create pinned --replica-assignment 1:2:3,2:3:1\n" +
+			"  quorate topic create shards --pool kv --partitions 64 --config app.schema=7",
 		Args: cobra.MinimumNArgs(1),
 	}
 	f := c.Flags()
 	f.Int32Var(&t.partitions, "partitions", 0, "number of partitions")
 	f.Int32Var(&t.replicationFactor, "replication-factor", 0, "number of replicas of each partition")
 	f.StringVar(&t.assignment, "replica-assignment", "", "brokers of each partition, the preferred leader first: 1:2:3,2:3:1")
+	f.StringVar(&t.pool, "pool", defaultPool, "pool whose brokers get the replicas; Kafka clients see only the default pool")
 	f.StringArrayVar(&t.configs, "config", nil, "key=value, a dynamic config of the topic; may be repeated")
 	t.change.register(c, "")
 	c.RunE = runRequest(a, t.request, func(ctx context.Context, request *controllerpb.CreateTopicsRequest) error {
@@ -58,6 +60,9 @@ func (t *topicCreate) request(c *cobra.Command, names []string) (*controllerpb.C
 	request := &controllerpb.CreateTopicsRequest{ValidateOnly: t.change.dryRun, RequestId: node.RandomUUID().String()}
 	for _, name := range names {
 		topic := &controllerpb.CreatableTopic{Name: name, Assignments: assignments, TopicId: node.RandomUUID().Bytes()}
+		if t.pool != defaultPool {
+			topic.Pool = t.pool
+		}
 		if c.Flags().Changed("partitions") {
 			topic.Partitions = &t.partitions
 		}
@@ -106,6 +111,9 @@ func (a *app) topicCreate(ctx context.Context, t *topicCreate, request *controll
 		return err
 	}
 	defer c.Close()
+	if err := checkPoolSupport(ctx, c, request); err != nil {
+		return err
+	}
 	resp, err := controllerpb.NewOperatorApiClient(c).CreateTopics(ctx, request)
 	if err != nil {
 		return err
@@ -117,8 +125,12 @@ func (a *app) topicCreate(ctx context.Context, t *topicCreate, request *controll
 		it := item{name: r.GetName(), failed: itemFailure(r.GetError())}
 		it.fields = object{
 			{"name", r.GetName()}, {"topicId", uuid(r.GetTopicId())}, {"partitions", r.GetPartitions()}, {"replicationFactor", r.GetReplicationFactor()},
+			{"pool", r.GetPool()},
 		}
 		it.text = fmt.Sprintf("topic %s %s partitions=%d replicationFactor=%d", r.GetName(), uuid(r.GetTopicId()), r.GetPartitions(), r.GetReplicationFactor())
+		if r.GetPool() != "" {
+			it.text += " pool=" + r.GetPool()
+		}
 		if it.failed == nil {
 			created = append(created, r.GetName())
 		}

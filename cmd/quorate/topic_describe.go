@@ -74,7 +74,7 @@ func (a *app) describe(ctx context.Context, c *client.Client, r *readFlags, requ
 
 // printTopics prints a row for each partition. The configs that are set on the topics follow.
 func (a *app) printTopics(offset int64, topics []*controllerpb.TopicDescription, states bool) {
-	columns := []string{"TOPIC", "PARTITION", "LEADER", "REPLICAS", "ISR", "STATUS"}
+	columns := []string{"TOPIC", poolColumn, "PARTITION", "LEADER", "REPLICAS", "ISR", "STATUS"}
 	if states {
 		columns = append(columns, "REPLICA STATES")
 	}
@@ -86,7 +86,7 @@ func (a *app) printTopics(offset int64, topics []*controllerpb.TopicDescription,
 			if p.GetReason() != "" {
 				status = a.alert(p.GetReason())
 			}
-			cells := []string{topic.GetName(), strconv.Itoa(int(s.GetPartition())), idText(s.Leader), inspect.IDs(s.GetReplicas()), inspect.IDs(s.GetIsr()), status}
+			cells := []string{topic.GetName(), poolText(topic.GetPool()), strconv.Itoa(int(s.GetPartition())), idText(s.Leader), inspect.IDs(s.GetReplicas()), inspect.IDs(s.GetIsr()), status}
 			if states {
 				cells = append(cells, statesText(p.GetReplicaStates()))
 			}
@@ -94,6 +94,7 @@ func (a *app) printTopics(offset int64, topics []*controllerpb.TopicDescription,
 				inspect.IDs(s.GetAddingReplicas()), inspect.IDs(s.GetRemovingReplicas()), uuid(topic.GetTopicId()))...)
 		}
 	}
+	t.hideDefaultPool()
 	t.print()
 	configs := a.newTable([]string{"TOPIC", "CONFIG", "VALUE"})
 	for _, topic := range topics {
@@ -119,7 +120,7 @@ func topicsJSON(topics []*controllerpb.TopicDescription) list {
 		for _, p := range t.GetPartitions() {
 			partitions = append(partitions, partitionJSON(p))
 		}
-		out = append(out, object{{"name", t.GetName()}, {"topicId", uuid(t.GetTopicId())}, {"configs", configs}, {"partitions", partitions}})
+		out = append(out, object{{"name", t.GetName()}, {"topicId", uuid(t.GetTopicId())}, {"configs", configs}, {"partitions", partitions}, {"pool", t.GetPool()}})
 	}
 	return out
 }

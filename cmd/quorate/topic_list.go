@@ -40,21 +40,22 @@ func (a *app) topicList(ctx context.Context, r *readFlags) error {
 		return err
 	}
 	if !a.json() {
-		list := a.newTable([]string{"TOPIC", "PARTITIONS", "REPLICATION FACTOR"}, "TOPIC ID")
+		list := a.newTable([]string{"TOPIC", poolColumn, "PARTITIONS", "REPLICATION FACTOR"}, "TOPIC ID")
 		for _, t := range topics {
 			factor := 0
 			for _, p := range t.GetPartitions() {
 				factor = max(factor, len(p.GetState().GetReplicas())-len(p.GetState().GetAddingReplicas()))
 			}
-			list.row(t.GetName(), strconv.Itoa(len(t.GetPartitions())), strconv.Itoa(factor), uuid(t.GetTopicId()))
+			list.row(t.GetName(), poolText(t.GetPool()), strconv.Itoa(len(t.GetPartitions())), strconv.Itoa(factor), uuid(t.GetTopicId()))
 		}
+		list.hideDefaultPool()
 		list.print()
 		a.printOffset(offset)
 		return nil
 	}
 	out := list{}
 	for _, t := range topics {
-		out = append(out, object{{"name", t.GetName()}, {"topicId", uuid(t.GetTopicId())}, {"partitions", len(t.GetPartitions())}})
+		out = append(out, object{{"name", t.GetName()}, {"topicId", uuid(t.GetTopicId())}, {"partitions", len(t.GetPartitions())}, {"pool", t.GetPool()}})
 	}
 	a.print(object{{"metadataOffset", offset}, {"topics", out}})
 	return nil

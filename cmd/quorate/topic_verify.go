@@ -25,8 +25,8 @@ func (a *app) topicVerifyCommand() *cobra.Command {
 		Use:   "verify [TOPIC...]",
 		Short: "Check the files of topics now, and compare their replicas",
 		Long: "Read all replicas of the topics from the disks, check them, and compare their committed records. Without a name, all\n" +
-			"topics are checked. The brokers repair the damage that they find. The check has no rate limit, so it competes with\n" +
-			"clients for the disks. --timeout limits the time without an answer from a broker, not the whole check.\n" +
+			"topics of the default pool are checked. The brokers repair the damage that they find. The check has no rate limit, so it\n" +
+			"competes with clients for the disks. --timeout limits the time without an answer from a broker, not the whole check.\n" +
 			"Exit code 0: all replicas are whole and equal. 1: damage or a difference was found. 3: a replica could not be checked.",
 		Example: "  quorate topic verify orders\n  quorate topic verify -o json",
 	}
@@ -86,6 +86,9 @@ func (a *app) planVerify(ctx context.Context, c *client.Client, names []string) 
 	var checks []*partitionCheck
 	var keys []inspect.ReplicaKey
 	for _, t := range topics.Topics {
+		if t.GetPool() != "" && len(names) == 0 {
+			continue
+		}
 		for _, d := range t.GetPartitions() {
 			p := &partitionCheck{name: partitionName{t.GetName(), d.GetState().GetPartition()}, topicID: t.GetTopicId()}
 			for _, id := range d.GetState().GetReplicas() {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,9 +16,10 @@ import (
 
 // Times for waiting until the brokers have applied a change.
 const (
-	// waitRecheck is the pause between two checks of a broker that has not applied the change. Each check also looks up
-	// whether the broker was fenced.
-	waitRecheck = 250 * time.Millisecond
+	// The pause between two checks of a broker that has not applied the change doubles from waitRecheckMin to
+	// waitRecheck. Each check also looks up whether the broker was fenced.
+	waitRecheckMin = 10 * time.Millisecond
+	waitRecheck    = 250 * time.Millisecond
 	// waitReport is the part of the timeout that is reserved to ask late brokers for their metadata offsets. The error
 	// message contains the offsets.
 	waitReport = 500 * time.Millisecond
@@ -71,27 +73,26 @@ func deadline(ctx context.Context) time.Time {
 }
 
 // broker waits until one broker has applied the change. It also returns when the broker is fenced or unregistered, or
-// when ctx ends.
+// when ctx ends. It asks the broker itself if it can. For other brokers it uses the offsets in their heartbeats.
 func (w *waiter) broker(ctx context.Context, id int32, deleted [][]byte) {
-	var address string // last known address; a lookup after the deadline would find none
-	for {
-		found, active, known := w.lookUp(ctx, id)
-		if known && !active {
-			w.a.warn("broker %d was fenced or unregistered meanwhile; the command does not wait for it", id)
-			return
-		}
-		if found != "" {
-			address = found
-			if at, ok := w.askBroker(ctx, address, deleted); ok {
-				w.note(id, at, true)
+	var last *controllerpb.BrokerDescription // a lookup after the deadline would find nothing
+	for pause := waitRecheckMin; ; pause = min(2*pause, waitRecheck) {
+		if b, known := w.lookUp(ctx, id); known {
+			if b == nil || b.GetRegistration().GetFenced() {
+				w.a.warn("broker %d was fenced or unregistered meanwhile; the command does not wait for it", id)
+				return
+			}
+			last = b
+			if w.hasApplied(ctx, b, deleted) {
+				w.note(id, w.offset, true)
 				return
 			}
 		}
 		select {
 		case <-ctx.Done():
-			w.note(id, w.offsetOf(address), false)
+			w.note(id, w.offsetOf(last), false)
 			return
-		case <-time.After(waitRecheck):
+		case <-time.After(pause):
 		}
 	}
 }
@@ -106,42 +107,66 @@ func (w *waiter) note(id int32, at int64, done bool) {
 	}
 }
 
-// lookUp asks the active controller for a broker. active reports whether the broker is registered and unfenced. known
-// is false if the controller has not answered.
-func (w *waiter) lookUp(ctx context.Context, id int32) (address string, active, known bool) {
+// lookUp asks the active controller for a broker. b is nil if the broker is not registered. known is false if the
+// controller has not answered.
+func (w *waiter) lookUp(ctx context.Context, id int32) (b *controllerpb.BrokerDescription, known bool) {
 	resp, err := controllerpb.NewReaderApiClient(w.client).ListBrokers(ctx, &controllerpb.ListBrokersRequest{
 		Options: &controllerpb.ReadOptions{MinOffset: &w.offset},
 	})
-	if err != nil {
-		return "", false, false
-	}
 	for _, b := range resp.GetBrokers() {
-		if r := b.GetRegistration(); r.GetBrokerId() == id {
-			return grpcAddress(r), !r.GetFenced(), true
+		if b.GetRegistration().GetBrokerId() == id {
+			return b, true
 		}
 	}
-	return "", false, true
+	return nil, err == nil
 }
 
-// askBroker waits until a broker has applied the change, and returns its metadata offset. The wait is short, so that
-// the caller can check again whether the broker was fenced. ok is false if the broker has not applied the change.
-func (w *waiter) askBroker(ctx context.Context, address string, deleted [][]byte) (at int64, ok bool) {
+// hasApplied reports whether a broker has applied the change, and has removed the data of the deleted topics. It waits
+// only for a short time, so that the caller can check again whether the broker was fenced.
+func (w *waiter) hasApplied(ctx context.Context, b *controllerpb.BrokerDescription, deleted [][]byte) bool {
+	address := grpcAddress(b.GetRegistration())
+	if address == "" {
+		return b.GetMetadataOffset() >= w.offset && (len(deleted) == 0 || w.hasReportedDeletion(ctx, b.GetRegistration().GetBrokerId(), deleted))
+	}
 	cc, err := w.client.Conn(address)
 	if err != nil {
-		return 0, false
+		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, 4*waitRecheck)
 	defer cancel()
-	resp, err := controllerpb.NewReaderApiClient(cc).WaitMetadata(ctx, &controllerpb.WaitMetadataRequest{MetadataOffset: w.offset, DeletedTopics: deleted})
-	return resp.GetMetadataOffset(), err == nil
+	_, err = controllerpb.NewReaderApiClient(cc).WaitMetadata(ctx, &controllerpb.WaitMetadataRequest{MetadataOffset: w.offset, DeletedTopics: deleted})
+	return err == nil
 }
 
-// offsetOf returns the metadata offset of a broker, or -1 if the broker does not answer.
-func (w *waiter) offsetOf(address string) int64 {
+// hasReportedDeletion reports whether the metadata shows that a broker has no data of the deleted topics.
+func (w *waiter) hasReportedDeletion(ctx context.Context, id int32, deleted [][]byte) bool {
+	resp, err := controllerpb.NewReaderApiClient(w.client).ListDeletions(ctx, &controllerpb.ListDeletionsRequest{
+		Options: &controllerpb.ReadOptions{MinOffset: &w.offset},
+	})
+	for _, t := range resp.GetTopics() {
+		asked := slices.ContainsFunc(deleted, func(id []byte) bool { return bytes.Equal(id, t.GetTopicId()) })
+		if asked && slices.ContainsFunc(t.GetReplicas(), func(r *controllerpb.ReplicaStatus) bool {
+			return r.GetBrokerId() == id && r.GetState() != controllerpb.ReplicaState_REPLICA_STATE_DELETION_SUCCESSFUL
+		}) {
+			return false
+		}
+	}
+	return err == nil
+}
+
+// offsetOf returns the metadata offset of a broker, or -1 if it is unknown. b may be nil.
+func (w *waiter) offsetOf(b *controllerpb.BrokerDescription) int64 {
+	if b == nil {
+		return -1
+	}
+	address := grpcAddress(b.GetRegistration())
+	if address == "" {
+		return b.GetMetadataOffset()
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), waitReport)
 	defer cancel()
 	cc, err := w.client.Conn(address)
-	if address == "" || err != nil {
+	if err != nil {
 		return -1
 	}
 	resp, err := controllerpb.NewReaderApiClient(cc).NodeStatus(ctx, &controllerpb.NodeStatusRequest{})

@@ -58,6 +58,7 @@ type brokerRow struct {
 	Share int
 	Disk  disk
 	Rack  string
+	Pool  string
 	Self  bool
 
 	Buttons []button
@@ -94,7 +95,7 @@ func (c *Console) overview(q *query) (string, any, error) {
 		r := b.GetRegistration()
 		d.Brokers = append(d.Brokers, brokerRow{
 			ID: r.GetBrokerId(), State: brokerBadge(b), Leaders: b.GetLeaders(), Replicas: b.GetReplicas(), Share: int(100 * b.GetLeaders() / most),
-			Disk: disks[r.GetBrokerId()], Rack: r.GetRack(), Self: int(r.GetBrokerId()) == c.cfg.NodeID,
+			Disk: disks[r.GetBrokerId()], Rack: r.GetRack(), Pool: r.GetPool(), Self: int(r.GetBrokerId()) == c.cfg.NodeID,
 			Buttons: q.faults.buttons(int(r.GetBrokerId())),
 		})
 	}

@@ -33,6 +33,7 @@ type topicTile struct {
 	URL        string
 	Partitions int
 	Map        topicMap
+	Pool       string
 }
 
 type partitionRow struct {
@@ -61,7 +62,7 @@ func (c *Console) topics(q *query) (string, any, error) {
 			continue
 		}
 		d.Partitions += len(t.GetPartitions())
-		d.Topics = append(d.Topics, topicTile{t.GetName(), topicURL(t.GetName()), len(t.GetPartitions()), m})
+		d.Topics = append(d.Topics, topicTile{t.GetName(), topicURL(t.GetName()), len(t.GetPartitions()), m, t.GetPool()})
 		if d.BadTotal += m.Unhealthy; m.Unhealthy == 0 {
 			continue
 		}
@@ -97,6 +98,7 @@ func rowOf(topic string, p *controllerpb.PartitionDescription) partitionRow {
 type topicData struct {
 	Name       string
 	ID         string
+	Pool       string
 	Partitions int
 	Map        topicMap
 	Configs    []*controllerpb.ConfigValue
@@ -113,7 +115,7 @@ func (c *Console) topic(q *query) (string, any, error) {
 	if t == nil {
 		return "", nil, errNotFound(fmt.Sprintf("There is no topic with the name %q.", name))
 	}
-	d := topicData{Name: name, Partitions: len(t.GetPartitions()), Map: f.maps.topics[name], Configs: t.GetConfigs(), Legend: replicaStates}
+	d := topicData{Name: name, Pool: t.GetPool(), Partitions: len(t.GetPartitions()), Map: f.maps.topics[name], Configs: t.GetConfigs(), Legend: replicaStates}
 	from, _ := strconv.Atoi(q.URL.Query().Get("from")) // an invalid number means the beginning
 	from = min(max(from, 0), len(t.GetPartitions()))
 	end := min(from+partitionsMax, len(t.GetPartitions()))

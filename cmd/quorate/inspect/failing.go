@@ -25,8 +25,12 @@ func ReadFailing(ctx context.Context, c *client.Client, brokers []*controllerpb.
 	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 	for _, b := range brokers {
-		cc, err := c.Conn(Address(b.GetRegistration(), "GRPC"))
-		if err != nil || b.GetRegistration().GetFenced() {
+		address := NodeAddress(b.GetRegistration())
+		if address == "" || b.GetRegistration().GetFenced() {
+			continue
+		}
+		cc, err := c.Conn(address)
+		if err != nil {
 			continue
 		}
 		g.Go(func() error {

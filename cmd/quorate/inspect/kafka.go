@@ -42,10 +42,12 @@ type Kafka struct {
 	Login Login
 }
 
-// Connect returns a client for the unfenced brokers. It selects the most secure listener for which k has credentials.
+// Connect returns a client for the unfenced brokers of the default pool. It selects the most secure listener for which k has credentials.
 // The caller must close the client.
 func (k Kafka) Connect(ctx context.Context, brokers []*controllerpb.BrokerDescription, options ...kgo.Opt) (*kgo.Client, error) {
-	brokers = slices.DeleteFunc(slices.Clone(brokers), func(b *controllerpb.BrokerDescription) bool { return b.GetRegistration().GetFenced() })
+	brokers = slices.DeleteFunc(slices.Clone(brokers), func(b *controllerpb.BrokerDescription) bool {
+		return b.GetRegistration().GetFenced() || b.GetRegistration().GetPool() != ""
+	})
 	if len(brokers) == 0 {
 		return nil, ErrNoBroker
 	}

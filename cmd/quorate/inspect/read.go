@@ -86,6 +86,15 @@ func Address(r *metadatapb.RegisterBroker, listener string) string {
 	return image.RecordAddress(r.GetListeners(), listener)
 }
 
+// NodeAddress returns the address at which a broker serves Quorate's gRPC services, or "" if it does not serve them.
+// Outside the default pool, a listener with the name GRPC belongs to another program.
+func NodeAddress(r *metadatapb.RegisterBroker) string {
+	if r.GetPool() != "" {
+		return ""
+	}
+	return Address(r, "GRPC")
+}
+
 // IDs returns ids in the form "1,2,3", or "" for an empty list.
 func IDs(ids []int32) string {
 	return strings.Trim(image.FormatReplicas(image.BrokerIDs(ids)), "[]")

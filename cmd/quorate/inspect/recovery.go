@@ -23,6 +23,7 @@ type LostPartition struct {
 	Topic     string
 	Partition int32
 	Losses    []*metadatapb.Loss
+	Pool      string
 }
 
 // String returns the name of the partition.
@@ -88,7 +89,7 @@ func (s *Status) findLosses(topics []*controllerpb.TopicDescription) {
 	for _, t := range topics {
 		for _, p := range t.GetPartitions() {
 			if len(p.GetLosses()) > 0 {
-				s.Lost = append(s.Lost, LostPartition{t.GetName(), p.GetState().GetPartition(), p.GetLosses()})
+				s.Lost = append(s.Lost, LostPartition{t.GetName(), p.GetState().GetPartition(), p.GetLosses(), t.GetPool()})
 			}
 		}
 	}

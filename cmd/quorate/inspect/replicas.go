@@ -109,7 +109,10 @@ func (h *Replicas) ask(ctx context.Context, c *client.Client, id int32, keys []R
 	if !ok {
 		return "is not registered"
 	}
-	address := Address(registered, "GRPC")
+	if pool := registered.GetPool(); pool != "" {
+		return "is in pool " + pool + " and does not describe its replicas"
+	}
+	address := NodeAddress(registered)
 	cc, err := c.Conn(address)
 	if address == "" || err != nil {
 		return "names no GRPC listener"

@@ -161,8 +161,12 @@ func ReadNodes(ctx context.Context, c *client.Client, answers []client.Answer, b
 	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 	for _, b := range brokers {
-		cc, err := c.Conn(Address(b.GetRegistration(), "GRPC"))
-		if err != nil || b.GetRegistration().GetFenced() {
+		address := NodeAddress(b.GetRegistration())
+		if address == "" || b.GetRegistration().GetFenced() {
+			continue
+		}
+		cc, err := c.Conn(address)
+		if err != nil {
 			continue
 		}
 		wg.Go(func() {
@@ -229,9 +233,11 @@ func (s *Status) findProblems() {
 	}
 }
 
-// isBroker reports whether a node is a registered broker. A node with both roles is also a broker.
+// isBroker reports whether a node is a broker of the default pool. A node with both roles is also a broker.
 func (s *Status) isBroker(id int32) bool {
-	return slices.ContainsFunc(s.Brokers, func(b *controllerpb.BrokerDescription) bool { return b.GetRegistration().GetBrokerId() == id })
+	return slices.ContainsFunc(s.Brokers, func(b *controllerpb.BrokerDescription) bool {
+		return b.GetRegistration().GetBrokerId() == id && b.GetRegistration().GetPool() == ""
+	})
 }
 
 // Fenced returns the ids of the fenced brokers.

@@ -81,6 +81,8 @@ var bands = []band{
 	{"internal/loglimit", 3, both},
 	{"internal/bufferpool", 0, both},
 	{"internal/diskreserve", 3, both},
+	{"internal/cluster/runner", 52, both},
+	{"internal/cluster", 46, both},
 	{"internal/chaos", 45, both},
 	{"internal/chaos/invariant", 12, both},
 	{"internal/env/faultenv", 2, both},
@@ -130,7 +132,7 @@ var homes = map[string][]string{
 
 // purePackages must not read the clock, start goroutines, or use files and sockets. Their results depend only on their
 // arguments.
-var purePackages = []string{"fsm/record", "fsm/image", "quorum/controller", "broker/partition", "internal/settings", "internal/security/acl",
+var purePackages = []string{"fsm/record", "fsm/image", "quorum/controller", "broker/partition", "internal/settings", "internal/security/acl", "internal/cluster",
 	"broker/coordinator/machine", "broker/coordinator/group", "broker/coordinator/transaction", "broker/coordinator/assignor", "internal/kraft"}
 
 // impureImports contains the packages that pure packages must not import.

@@ -8,14 +8,10 @@ import (
 
 	"github.com/quorate/quorate/cmd/quorate/inspect"
 	"github.com/quorate/quorate/internal/chaos"
+	"github.com/quorate/quorate/internal/cluster/runner"
 	"github.com/quorate/quorate/internal/env"
-	"github.com/quorate/quorate/internal/security"
 	"github.com/quorate/quorate/internal/security/certs"
 )
-
-// observerNode is the name in the certificate of a [chaos.Observer]. Only a cluster that accepts faults has this
-// certificate.
-var observerNode = security.Node{ID: chaos.ObserverID, Broker: true}
 
 // access returns how the clients of package chaos reach the cluster. In a secure cluster they are the user [Admin], whose
 // login is returned too.
@@ -32,7 +28,7 @@ func (p endpoint) access(e *env.Env) (a chaos.Access, login inspect.Login, err e
 	if a.TLS, err = admin.TLS(e); err != nil {
 		return a, login, err
 	}
-	a.ObserverTLS, err = Credentials{CA: admin.CA, Certificate: Authority(p.SecureDir).Keystore(certs.Request{Node: observerNode})}.TLS(e)
+	a.ObserverTLS, err = Credentials{CA: admin.CA, Certificate: Authority(p.SecureDir).Keystore(runner.Observer)}.TLS(e)
 	a.Network = reloading{reloading{e.Network, a.TLS}, a.ObserverTLS}
 	return a, login, err
 }

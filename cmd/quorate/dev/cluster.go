@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/quorate/quorate/cmd/quorate/node"
+	"github.com/quorate/quorate/internal/cluster"
 	"github.com/quorate/quorate/internal/env"
 )
 
@@ -98,55 +100,50 @@ func (c *Cluster) write(e *env.Env, dir string) error {
 	return env.WriteFileAtomic(e.FS, filepath.Join(dir, clusterFile), append(data, '\n'), 0o600)
 }
 
-// newNodes returns the ids and roles of the nodes of a new cluster.
-func newNodes(o Options) []Node {
+// shape returns the numbers of nodes of a new cluster.
+func (o Options) shape() cluster.Shape {
 	if o.Nodes > 0 {
-		return []Node{{ID: firstBroker, Roles: []string{string(node.Broker), string(node.Controller)}}}
+		return cluster.Shape{Combined: o.Nodes}
 	}
-	controllers, brokers := o.Controllers, o.Brokers
-	if controllers == 0 {
-		controllers = nodesDefault
+	s := cluster.Shape{Controllers: cmp.Or(o.Controllers, nodesDefault), Brokers: o.Brokers}
+	if s.Brokers < 0 {
+		s.Brokers = nodesDefault
 	}
-	if brokers < 0 {
-		brokers = nodesDefault
-	}
-	var out []Node
-	for i := range controllers {
-		out = append(out, Node{ID: firstController + i, Roles: []string{string(node.Controller)}})
-	}
-	for i := range brokers {
-		out = append(out, Node{ID: firstBroker + i, Roles: []string{string(node.Broker)}})
-	}
-	return out
+	return s
 }
 
-// plan returns the description of a new cluster with these nodes. It calls ports for the address of each listener. kind
-// is the kind of the listener, for example kindKafka, and index counts the listeners of this kind from 0.
-func plan(dir string, nodes []Node, ports func(kind, index int) (string, error)) (*Cluster, error) {
-	c := &Cluster{ClusterID: node.RandomUUID().String(), Kafka: []string{}, Controllers: []string{}}
-	var failed error
-	port := func(kind, index int) string {
-		address, err := ports(kind, index)
-		failed = errors.Join(failed, err)
-		return address
+// describePlan returns the description of a new cluster whose files are in dir.
+func describePlan(p cluster.Plan, dir string) *Cluster {
+	c := &Cluster{ClusterID: p.ClusterID, Kafka: append([]string{}, p.Brokers()...), Controllers: p.Controllers()}
+	for _, n := range p.Nodes {
+		home, a := filepath.Join(dir, n.Name()), n.Addresses
+		c.Nodes = append(c.Nodes, Node{
+			ID: n.ID, Roles: n.Roles(), Argv: []string{}, DirectoryID: node.RandomUUID().String(),
+			Config: filepath.Join(home, "server.properties"), DataDir: filepath.Join(home, "data"), Log: filepath.Join(home, "server.log"),
+			Addresses: Addresses{Kafka: a[cluster.Kafka], GRPC: a[cluster.GRPC], Raft: a[cluster.Raft], HTTP: a[cluster.HTTP]},
+		})
 	}
-	for i, n := range nodes {
-		home := filepath.Join(dir, n.Roles[0]+"-"+strconv.Itoa(n.ID))
-		n.Argv = []string{}
-		n.Config, n.DataDir, n.Log = filepath.Join(home, "server.properties"), filepath.Join(home, "data"), filepath.Join(home, "server.log")
-		n.Addresses = Addresses{GRPC: port(kindGRPC, i), HTTP: port(kindHTTP, i)}
-		n.DirectoryID = node.RandomUUID().String()
-		if n.isController() {
-			n.Addresses.Raft = port(kindRaft, i)
-			c.Controllers = append(c.Controllers, n.Addresses.GRPC)
+	return c
+}
+
+// plan returns the plan that the description contains.
+func (c *Cluster) plan() cluster.Plan {
+	p := cluster.Plan{ClusterID: c.ClusterID}
+	for _, n := range c.Nodes {
+		if p.Nodes = append(p.Nodes, n.planned()); c.Secure {
+			p.TLS = Authority(filepath.Dir(filepath.Dir(n.Config)))
 		}
-		if n.isBroker() {
-			n.Addresses.Kafka = port(kindKafka, len(c.Kafka))
-			c.Kafka = append(c.Kafka, n.Addresses.Kafka)
-		}
-		c.Nodes = append(c.Nodes, n)
 	}
-	return c, failed
+	return p
+}
+
+// planned returns the node as a part of a plan.
+func (n Node) planned() cluster.Node {
+	a := n.Addresses
+	return cluster.Node{
+		ID: n.ID, Controller: n.isController(), Broker: n.isBroker(), DataDir: n.DataDir, DirectoryID: n.DirectoryID, Joins: n.Joins,
+		Addresses: cluster.Addresses{cluster.Kafka: a.Kafka, cluster.GRPC: a.GRPC, cluster.Raft: a.Raft, cluster.HTTP: a.HTTP},
+	}
 }
 
 // counts returns the numbers of controllers and brokers.
@@ -162,14 +159,15 @@ func open(e *env.Env, o Options, dir string, reserved *reservedPorts) (*Cluster,
 	if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	nodes := newNodes(o)
-	ports, err := o.ports(e, nodes, reserved)
+	ports, err := o.ports(e, reserved)
 	if err != nil {
 		return nil, err
 	}
-	if c, err = plan(dir, nodes, ports); err != nil {
+	p, err := o.shape().Plan(node.RandomUUID().String(), ports)
+	if err != nil {
 		return nil, err
 	}
+	c = describePlan(p, dir)
 	c.Secure = o.Secure
 	if err := c.setExternal(o); err != nil {
 		return nil, err
@@ -177,19 +175,15 @@ func open(e *env.Env, o Options, dir string, reserved *reservedPorts) (*Cluster,
 	return c, c.write(e, dir)
 }
 
-// ports returns the function that chooses the addresses of the nodes on loopback, see plan.
-func (o Options) ports(e *env.Env, nodes []Node, reserved *reservedPorts) (func(kind, index int) (string, error), error) {
-	brokers := 0
-	for _, n := range nodes {
-		if n.isBroker() {
-			brokers++
-		}
-	}
+// ports returns the function that chooses the addresses of the nodes on loopback, see [cluster.Shape.Plan]. Unless
+// PortBase is 0, the first port of a kind of listener is PortBase + kind*portsApart.
+func (o Options) ports(e *env.Env, reserved *reservedPorts) (func(cluster.Node, cluster.Listener, int) (string, error), error) {
+	brokers := o.shape().Brokers + o.shape().Combined
 	kafka := o.kafkaPort(brokers)
 	if o.PortBase != 0 {
-		return func(kind, index int) (string, error) {
-			first := o.PortBase + kind*portsApart
-			if kind == kindKafka {
+		return func(_ cluster.Node, kind cluster.Listener, index int) (string, error) {
+			first := o.PortBase + int(kind)*portsApart
+			if kind == cluster.Kafka {
 				first = kafka
 			}
 			return net.JoinHostPort(host, strconv.Itoa(first+index)), nil
@@ -202,7 +196,7 @@ func (o Options) ports(e *env.Env, nodes []Node, reserved *reservedPorts) (func(
 			}
 		}
 	}
-	return func(int, int) (string, error) { return reserved.free(e) }, nil
+	return func(cluster.Node, cluster.Listener, int) (string, error) { return reserved.free(e) }, nil
 }
 
 // checkOptions returns an error if the options request another number of nodes, ports or security than the existing
@@ -222,7 +216,7 @@ func (c *Cluster) checkOptions(o Options, dir string) error {
 		return node.DirectoryErrorf("%s contains a cluster of %d controllers and %d brokers; omit --controllers and --brokers, or use another --dir", dir, controllers, brokers)
 	}
 	first := c.Nodes[0].Addresses.GRPC
-	if want := net.JoinHostPort(host, strconv.Itoa(o.PortBase+kindGRPC*portsApart)); o.PortsNamed && o.PortBase != 0 && want != first {
+	if want := net.JoinHostPort(host, strconv.Itoa(o.PortBase+int(cluster.GRPC)*portsApart)); o.PortsNamed && o.PortBase != 0 && want != first {
 		return node.DirectoryErrorf("%s contains a cluster whose GRPC ports start at %s, but --port-base %d requests %s; omit --port-base, or use another --dir",
 			dir, first, o.PortBase, want)
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/quorate/quorate/cmd/quorate/inspect"
+	"github.com/quorate/quorate/internal/cluster"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/internal/security/secret"
@@ -16,7 +17,7 @@ import (
 
 // The users of a secure cluster. Admin is a super user. Alice has no rights until ACLs grant them.
 const (
-	Admin = "admin"
+	Admin = cluster.Admin
 	Alice = "alice"
 )
 

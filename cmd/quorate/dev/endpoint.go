@@ -17,6 +17,8 @@ import (
 	"github.com/quorate/quorate/cmd/quorate/console"
 	"github.com/quorate/quorate/cmd/quorate/node"
 	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/cluster"
+	"github.com/quorate/quorate/internal/cluster/runner"
 	"github.com/quorate/quorate/internal/env"
 )
 
@@ -137,16 +139,31 @@ func (s *supervisor) faultHandler(ctx context.Context, token string) http.Handle
 func answer(w http.ResponseWriter, result any, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	if err != nil {
-		var refused *FaultError
-		if r, ok := client.AsRefusal(err); ok {
-			refused = &FaultError{Code: r.Code.KafkaName(), Message: r.Message}
-		} else if !errors.As(err, &refused) {
-			refused = &FaultError{Code: "UNKNOWN_SERVER_ERROR", Message: err.Error()}
-		}
+		refused := asFaultError(err)
 		result = struct {
 			Error *FaultError `json:"error"`
 		}{refused}
 		w.WriteHeader(map[bool]int{true: http.StatusUnauthorized, false: http.StatusBadRequest}[refused.Code == codeUnauthorized])
 	}
 	_ = json.NewEncoder(w).Encode(result) // the client may have disconnected
+}
+
+// asFaultError returns an error with the name of one of Kafka's error codes.
+func asFaultError(err error) *FaultError {
+	if r, ok := client.AsRefusal(err); ok {
+		return &FaultError{Code: r.Code.KafkaName(), Message: r.Message}
+	}
+	if refused, ok := errors.AsType[*FaultError](err); ok {
+		return refused
+	}
+	code := "UNKNOWN_SERVER_ERROR"
+	switch r, refused := errors.AsType[*cluster.Refusal](err); {
+	case refused && r.Reason == cluster.NotRunning:
+		code = "BROKER_NOT_AVAILABLE"
+	case refused:
+		code = codeInvalid
+	case errors.Is(err, runner.ErrNotJoined):
+		code = "REQUEST_TIMED_OUT"
+	}
+	return &FaultError{Code: code, Message: err.Error()}
 }

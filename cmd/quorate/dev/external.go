@@ -122,27 +122,13 @@ func (n Node) externalSettings(secure bool) []string {
 		return nil
 	}
 	out := []string{
-		"listeners=" + n.listeners() + "," + externalListener + "://" + n.listen,
+		"listeners=" + n.planned().Addresses.String() + "," + externalListener + "://" + n.listen,
 		"advertised.listeners=" + externalListener + "://" + n.Addresses.External,
 	}
 	if secure {
 		return append(out, "listener.security.protocol.map="+node.KafkaListener+":"+secureProtocol+","+externalListener+":"+secureProtocol)
 	}
 	return append(out, "listener.security.protocol.map="+externalListener+":PLAINTEXT", acceptInsecure)
-}
-
-// listeners returns the node's own listeners on loopback, as in the key listeners.
-func (n Node) listeners() string {
-	var out []string
-	for _, l := range []struct{ name, address string }{
-		{node.KafkaListener, n.Addresses.Kafka}, {node.GRPCListener, n.Addresses.GRPC},
-		{node.RaftListener, n.Addresses.Raft}, {node.HTTPListener, n.Addresses.HTTP},
-	} {
-		if l.address != "" {
-			out = append(out, l.name+"://"+l.address)
-		}
-	}
-	return strings.Join(out, ",")
 }
 
 // kafkaPort returns the first port of the KAFKA listeners in a new cluster. This is PortBase, unless external clients use

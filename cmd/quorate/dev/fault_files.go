@@ -18,18 +18,27 @@ const tailMax = 64 << 10
 // segmentFile matches the files of a segment of a partition. The groups are the base offset and the extension.
 var segmentFile = regexp.MustCompile(`^(\d{20})\.(log|index|timeindex|txnindex|snapshot)$`)
 
-// damage kills a node, damages its files, and starts it again. It appends a line for each file to the log of the node.
-func (s *supervisor) damage(n *Node, f chaos.Fault) (pid int, err error) {
-	if _, err := s.killNode(n); err != nil {
-		return 0, err
+// checkFiles returns an error unless a node has files that a fault with this pattern can damage.
+func checkFiles(n Node, pattern string) error {
+	files, err := filesToDamage(n.DataDir, pattern)
+	if err != nil {
+		return refuse(codeInvalid, "cannot list the files %q in %s: %v", pattern, n.DataDir, err)
 	}
+	if len(files) == 0 {
+		return refuse(codeNoFiles, "no file with content in %s matches %q; use a pattern of names, for example '*.log'", n.DataDir, pattern)
+	}
+	return nil
+}
+
+// damage damages the files of a node that does not run. It appends a line for each file to the log of the node.
+func damage(n *Node, f chaos.Fault) error {
 	files, err := filesToDamage(n.DataDir, f.Files)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	log, err := os.OpenFile(n.Log, os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer log.Close()
 	for name, size := range files {
@@ -41,11 +50,11 @@ func (s *supervisor) damage(n *Node, f chaos.Fault) (pid int, err error) {
 			err = flipByte(name, at)
 		}
 		if err != nil {
-			return 0, err
+			return err
 		}
 		fmt.Fprintf(log, "quorate fault %s: %s at byte %d of %d\n", f.Kind, name, at, size)
 	}
-	return s.restartKilled(n)
+	return nil
 }
 
 // filesToDamage returns the sizes of the files below dir whose names match the pattern, by path. It omits empty files. It

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
-	"time"
 
 	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/internal/env/faultenv"
@@ -56,60 +54,8 @@ func (s *supervisor) resolveSeveral(ctx context.Context, names string) (string, 
 	return strings.Join(ids, ","), nil
 }
 
-// affected returns the nodes of a resolved fault.
-func (s *supervisor) affected(f chaos.Fault) (nodes []*Node) {
-	for i := range s.cluster.Nodes {
-		if n := &s.cluster.Nodes[i]; f.Affects(n.ID) {
-			nodes = append(nodes, n)
-		}
-	}
-	return nodes
-}
-
-// powerOff kills nodes and discards their unsynced data. It stops all of them first, so that none notices the end of another.
-func (s *supervisor) powerOff(f chaos.Fault, limit time.Duration) (pid int, err error) {
-	nodes := s.affected(f)
-	for _, n := range nodes {
-		_, _ = s.signal(n, syscall.SIGSTOP) // the node may have ended
-	}
-	for _, n := range nodes {
-		if pid, err = s.killNode(n); err != nil {
-			return 0, err
-		}
-	}
-	for _, n := range nodes {
-		s.forgetProcess(n.ID)
-		s.remember(chaos.Fault{Kind: chaos.PowerOff, Node: strconv.Itoa(n.ID)}, limit)
-		if err := s.pageCache(n).PowerOff(); err != nil {
-			return 0, fmt.Errorf("discard the unsynced data of node %d: %w", n.ID, err)
-		}
-	}
-	if len(nodes) > 1 {
-		pid = 0
-	}
-	return pid, nil
-}
-
-// restartSeveral starts the nodes of a fault again.
-func (s *supervisor) restartSeveral(f chaos.Fault) (pid int, err error) {
-	nodes := s.affected(f)
-	for _, n := range nodes {
-		if pid, err = s.restartKilled(n); err != nil {
-			return 0, err
-		}
-	}
-	if len(nodes) > 1 {
-		pid = 0
-	}
-	return pid, nil
-}
-
 // corrupt damages one file of a node, and adds a line to the node's log. With dryRun, it only returns the place.
-func (s *supervisor) corrupt(f chaos.Fault, dryRun bool) (*chaos.Place, error) {
-	n, err := s.node(f.Node)
-	if err != nil {
-		return nil, err
-	}
+func (s *supervisor) corrupt(n *Node, f chaos.Fault, dryRun bool) (*chaos.Place, error) {
 	do := f.Apply
 	if dryRun {
 		do = f.Locate

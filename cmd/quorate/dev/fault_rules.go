@@ -6,52 +6,28 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 	"syscall"
 	"time"
 
 	"github.com/quorate/quorate/cmd/quorate/node"
 	"github.com/quorate/quorate/internal/chaos"
-	"github.com/quorate/quorate/internal/env/faultenv"
 )
 
 // rulesWait is the time limit for a node to apply new rules.
 const rulesWait = 5 * time.Second
 
-// ofLink reports whether a fault concerns connections, and not a whole node or its disk.
-func ofLink(f chaos.Fault) bool {
-	return slices.Contains([]chaos.Kind{chaos.Cut, chaos.Delay, chaos.Drop}, f.Kind)
-}
-
-// ofDisk reports whether a fault concerns the disk of a node.
-func ofDisk(f chaos.Fault) bool { return f.Kind == chaos.SlowDisk || f.Kind == chaos.FullDisk }
-
 // rules returns the faults that a node applies itself.
 func (s *supervisor) rules(n *Node) node.FaultRules {
-	r := node.FaultRules{Supervisor: s.faultAddress, Host: strconv.Itoa(n.ID), Nodes: map[string]string{}, Links: []faultenv.LinkRule{}}
+	r := node.FaultRules{Supervisor: s.faultAddress, Host: strconv.Itoa(n.ID), Nodes: map[string]string{}, Links: s.faults.Links()}
 	r.DataDir, r.PageCache = n.DataDir, n.pageCacheDir()
 	for _, other := range s.cluster.Nodes {
 		for _, address := range other.Addresses.all() {
 			r.Nodes[address] = strconv.Itoa(other.ID)
 		}
 	}
-	for _, a := range s.faults {
-		switch {
-		case ofLink(a.Fault):
-			l := faultenv.LinkRule{From: a.Node, To: a.Peer, Cut: a.Kind == chaos.Cut, Drop: a.Kind == chaos.Drop, Delay: a.Delay}
-			r.Links = append(r.Links, l)
-			if !a.OneWay {
-				l.From, l.To = l.To, l.From
-				r.Links = append(r.Links, l)
-			}
-		case a.Node != r.Host:
-		case a.Kind == chaos.SlowDisk:
-			r.DiskDelay = a.Delay
-		case a.Kind == chaos.FullDisk:
-			r.DiskFull = true
-		}
-	}
+	disk := s.faults.Disk(n.ID)
+	r.DiskDelay, r.DiskFull = disk.Delay, disk.Full
 	return r
 }
 
@@ -62,7 +38,7 @@ func (s *supervisor) distribute() error {
 	for i := range s.cluster.Nodes {
 		n := &s.cluster.Nodes[i]
 		p := s.processes[n.ID]
-		if p == nil || !p.alive() || s.fault(chaos.Pause, n.ID) != nil {
+		if p == nil || !p.alive() || s.faults.Has(n.ID, chaos.Pause) {
 			continue
 		}
 		if err := p.faults.send(s.rules(n)); err == nil {
@@ -90,7 +66,7 @@ func (s *supervisor) usage(id string) (*chaos.Usage, error) {
 		return nil, err
 	}
 	var a node.FaultAnswer
-	if p := s.processes[n.ID]; p.alive() && s.fault(chaos.Pause, n.ID) == nil {
+	if p := s.processes[n.ID]; p.alive() && !s.faults.Has(n.ID, chaos.Pause) {
 		rules := s.rules(n)
 		rules.Measure = true
 		if err = p.faults.send(rules); err == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
+	"github.com/quorate/quorate/internal/waittest"
 )
 
 // stopped returns the supervisor of a cluster whose nodes do not run, and a client for its endpoint.
@@ -86,12 +87,15 @@ func TestFaultsBecomeRules(t *testing.T) {
 
 func TestTimedFaultLeavesPermanentFault(t *testing.T) {
 	for _, oneWay := range []bool{false, true} {
-		s := &supervisor{cluster: &Cluster{}}
+		s, faults := stopped(t)
 		permanent := chaos.Fault{Kind: chaos.Cut, Node: "1", Peer: "2"}
-		s.remember(permanent, 0)
-		s.remember(permanent, 0)
-		s.remember(chaos.Fault{Kind: chaos.Cut, Node: "1", Peer: "2", OneWay: oneWay}, time.Hour)
-		s.expire(s.faults[len(s.faults)-1])
+		timed := FaultRequest{Fault: chaos.Fault{Kind: chaos.Cut, Node: "1", Peer: "2", OneWay: oneWay}, For: time.Millisecond}
+		for _, r := range []FaultRequest{{Fault: permanent}, {Fault: permanent}, timed} {
+			if _, err := faults.Request(t.Context(), r); err != nil {
+				t.Fatal(err)
+			}
+		}
+		waittest.For(t, time.Minute, "one fault is left", waittest.True(func() bool { return len(s.state().Faults) < 2 }))
 		if left := s.state().Faults; len(left) != 1 || left[0] != permanent {
 			t.Errorf("one way %v: the faults are %v, want %v", oneWay, left, permanent)
 		}

@@ -16,8 +16,6 @@ const (
 	controllersMax  = 9
 	brokersMax      = 50
 	nodesDefault    = 3
-	firstController = 1001
-	firstBroker     = 1
 	portsApart      = 100
 	// PortBaseMax is the highest allowed PortBase. With a higher one, the GRPC, RAFT or HTTP ports could exceed 65535.
 	PortBaseMax = portMax - 4*portsApart

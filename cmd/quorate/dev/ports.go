@@ -12,14 +12,6 @@ import (
 	"github.com/quorate/quorate/internal/env"
 )
 
-// Kinds of listeners. Unless PortBase is 0, the first port of a kind is PortBase + kind*portsApart.
-const (
-	kindKafka = iota
-	kindGRPC
-	kindRaft
-	kindHTTP
-)
-
 // Limits of the search for free ports.
 const (
 	freePortMin     = 10000

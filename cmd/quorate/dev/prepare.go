@@ -12,35 +12,10 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate/cmd/quorate/node"
-	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/cluster/runner"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/settings"
 )
-
-// properties returns the content of a node's configuration file. Some values differ from the defaults of a server,
-// because the cluster is small and runs on one machine.
-func properties(c *Cluster, n Node) string {
-	var b strings.Builder
-	line := func(key, value string) { fmt.Fprintf(&b, "%s=%s\n", key, value) }
-	_, brokers := c.counts()
-	line("process.roles", strings.Join(n.Roles, ","))
-	line("node.id", fmt.Sprint(n.ID))
-	line("log.dirs", escape(n.DataDir))
-	line("listeners", n.listeners())
-	line("controller.quorum.bootstrap.servers", strings.Join(c.Controllers, ","))
-	if brokers >= 3 {
-		line("min.insync.replicas", "2")
-	}
-	line("default.replication.factor", fmt.Sprint(max(1, min(3, brokers))))
-	line("group.initial.rebalance.delay.ms", "0")
-	line("controlled.shutdown.max.wait.ms", "10000")
-	if c.Secure {
-		for _, p := range securityProperties(n) {
-			line(p[0], p[1])
-		}
-	}
-	return b.String()
-}
 
 // escape returns path with the backslashes doubled, as properties files require.
 func escape(path string) string { return strings.ReplaceAll(path, `\`, `\\`) }
@@ -80,7 +55,7 @@ func prepareNode(e *env.Env, o Options, c *Cluster, n Node) error {
 	}
 	if !exists {
 		e.At("dev.node-file")
-		if err := env.WriteFileAtomic(e.FS, n.Config, []byte(properties(c, n)), 0o600); err != nil {
+		if err := env.WriteFileAtomic(e.FS, n.Config, []byte(c.plan().Properties(n.planned())), 0o600); err != nil {
 			return err
 		}
 	}
@@ -92,39 +67,11 @@ func prepareNode(e *env.Env, o Options, c *Cluster, n Node) error {
 	if _, formatted := node.ReadIdentity(e.FS, cfg.DataDir); !errors.Is(formatted, node.ErrNotFormatted) {
 		return err
 	}
-	options, err := formatOptions(c, n)
-	if err != nil {
-		return err
+	options, err := runner.FormatOptions(c.plan(), n.planned(), cfg)
+	if err == nil {
+		_, err = node.Format(e, options)
 	}
-	options.Config = cfg
-	_, err = node.Format(e, options)
 	return err
-}
-
-func formatOptions(c *Cluster, n Node) (o node.FormatOptions, err error) {
-	if o.ClusterID, err = image.ParseUUID(c.ClusterID); err != nil {
-		return o, err
-	}
-	if o.DirectoryID, err = image.ParseUUID(n.DirectoryID); err != nil || !n.isController() {
-		return o, err
-	}
-	if n.Joins {
-		o.NoInitialControllers = true
-		return o, nil
-	}
-	for _, other := range c.Nodes {
-		if !other.isController() {
-			continue
-		}
-		id, err := image.ParseUUID(other.DirectoryID)
-		if err != nil {
-			return o, err
-		}
-		o.InitialControllers = append(o.InitialControllers, node.InitialController{
-			NodeID: image.BrokerID(other.ID), RaftAddress: other.Addresses.Raft, DirectoryID: id,
-		})
-	}
-	return o, nil
 }
 
 // copyBinary copies the running program into the cluster's directory. The nodes run the copy, because `go run` removes

@@ -3,6 +3,7 @@ package dev
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -26,10 +27,13 @@ func (s *supervisor) node(id string) (*Node, error) {
 		"active, leader:TOPIC-PARTITION, follower:TOPIC-PARTITION, coordinator:GROUP or transaction:ID", id, strings.Join(ids, ", "))
 }
 
-// resolve checks a fault, adds the default peer, and replaces the names of roles with the ids of nodes.
+// resolve checks that processes can have a fault, and replaces the names of roles with the ids of nodes.
 func (s *supervisor) resolve(ctx context.Context, f chaos.Fault) (chaos.Fault, error) {
 	if f.Kind == chaos.Heal && f.Node == "" {
 		return f, nil
+	}
+	if f.Kind != chaos.Heal && f.Kind != chaos.Resume && !slices.Contains(chaos.ProcessKinds, f.Kind) {
+		return f, refuse(codeInvalid, "the fault %q does not exist; quorate fault --help shows all", f.Kind)
 	}
 	var err error
 	if ofSeveral(f) {
@@ -39,9 +43,6 @@ func (s *supervisor) resolve(ctx context.Context, f chaos.Fault) (chaos.Fault, e
 	if f.Node, err = s.nodeWithRole(ctx, f.Node); err != nil {
 		return f, err
 	}
-	if f.Peer == "" && ofLink(f) {
-		f.Peer = chaos.Everyone
-	}
 	switch {
 	case f.Peer == "" || f.Peer == chaos.Everyone:
 	case f.Peer == chaos.Clients:
@@ -49,17 +50,9 @@ func (s *supervisor) resolve(ctx context.Context, f chaos.Fault) (chaos.Fault, e
 			return f, refuse(codeInvalid, "controller %s has no Kafka clients; use a broker, or another peer", f.Node)
 		}
 	default:
-		if f.Peer, err = s.nodeWithRole(ctx, f.Peer); err != nil {
-			return f, err
-		}
-		if f.Peer == f.Node {
-			return f, refuse(codeInvalid, "both ends of the connection are node %s; use two different nodes", f.Node)
-		}
+		f.Peer, err = s.nodeWithRole(ctx, f.Peer)
 	}
-	if (f.Kind == chaos.Delay || f.Kind == chaos.SlowDisk) && f.Delay <= 0 {
-		return f, refuse(codeInvalid, "the delay is %v; it must be more than 0", f.Delay)
-	}
-	return f, nil
+	return f, err
 }
 
 // nodeWithRole returns the id of the node with this id or role.

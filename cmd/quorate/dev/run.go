@@ -17,6 +17,7 @@ import (
 	"github.com/quorate/quorate/cmd/quorate/node"
 	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/cluster"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security/certs"
 )
@@ -52,7 +53,7 @@ type supervisor struct {
 	cluster   *Cluster
 	processes map[int]*process
 	restarts  map[int]restart
-	faults    []*activeFault
+	faults    cluster.Faults
 	stopping  bool // no more faults are accepted
 }
 
@@ -214,7 +215,7 @@ func (s *supervisor) start(n *Node) error {
 	if err != nil {
 		return err
 	}
-	n.Pid = p.pid()
+	n.Pid, s.faults = p.pid(), s.faults.Started(n.ID)
 	s.processes[n.ID] = p
 	return nil
 }
@@ -269,11 +270,11 @@ func (s *supervisor) checkNodes(reported map[int]*process) {
 // advice returns the part of the message that describes how to restart the node. It returns "" if the supervisor
 // restarts the node.
 func (s *supervisor) advice(n Node) string {
-	killed := s.killed(n.ID)
+	fault, killed := s.faults.Find(n.ID, chaos.Kill, chaos.PowerOff)
 	switch {
-	case killed != nil && killed.end != nil:
+	case killed && fault.Limit > 0:
 		return "; it was killed by quorate fault, and restarts after the time in --for"
-	case killed != nil:
+	case killed:
 		return fmt.Sprintf("; it was killed by quorate fault; restart it with: quorate fault restart %d", n.ID)
 	case s.options.Restart:
 		return ""
@@ -298,7 +299,7 @@ func (s *supervisor) schedule(id int) {
 // restartNode restarts a node that has ended, when the pause before the restart is over. It does nothing if the
 // operator has already restarted the node, or if quorate fault has killed it.
 func (s *supervisor) restartNode(n *Node) error {
-	if !s.options.Restart || s.killed(n.ID) != nil || time.Now().Before(s.restarts[n.ID].at) {
+	if !s.options.Restart || s.faults.Has(n.ID, chaos.Kill, chaos.PowerOff) || time.Now().Before(s.restarts[n.ID].at) {
 		return nil
 	}
 	if pid, err := node.RunningPid(s.env.FS, n.DataDir); err != nil || pid != 0 {

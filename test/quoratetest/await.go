@@ -9,32 +9,23 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorate/quorate/internal/cluster"
 	"github.com/quorate/quorate/internal/node"
+	"github.com/quorate/quorate/internal/waittest"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
-// Times for waiting until the cluster reaches a state.
-const (
-	awaitMax = time.Minute
-	pauseMin = time.Millisecond
-	pauseMax = 50 * time.Millisecond
-)
+// awaitMax is the time limit for the cluster to reach a state.
+const awaitMax = time.Minute
 
 // await calls check until it returns nil. After awaitMax, the error contains the last result.
 func await(check func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), awaitMax)
 	defer cancel()
-	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
-		err := check(ctx)
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("not within %v: %w", awaitMax, err)
-		case <-time.After(pause):
-		}
+	if err := waittest.Short.Until(ctx, func() error { return check(ctx) }); err != nil {
+		return fmt.Errorf("not within %v: %w", awaitMax, err)
 	}
+	return nil
 }
 
 // awaitBrokers waits until all brokers are unfenced, and until each broker has received this from the controllers.
@@ -70,16 +61,16 @@ func (c *Cluster) awaitMetadata(offset int64) error {
 	var asked sync.WaitGroup
 	failures := make([]error, len(c.nodes))
 	for i, m := range c.nodes {
-		if m.role != node.Broker || !m.runs() {
+		if !m.Broker || !m.runs() {
 			continue
 		}
 		asked.Go(func() {
-			conn, err := c.client.Conn(m.grpc)
+			conn, err := c.client.Conn(m.Addresses[cluster.GRPC])
 			if err == nil {
 				_, err = controllerpb.NewReaderApiClient(conn).WaitMetadata(ctx, &controllerpb.WaitMetadataRequest{MetadataOffset: offset})
 			}
 			if err != nil && m.runs() {
-				failures[i] = fmt.Errorf("broker %d: %w", m.id, err)
+				failures[i] = fmt.Errorf("broker %d: %w", m.ID, err)
 			}
 		})
 	}
@@ -165,6 +156,21 @@ func (c *Cluster) WaitISR(topics ...string) {
 	if err != nil {
 		c.t.Fatalf("quoratetest: wait for in-sync replicas: %v", err)
 	}
+}
+
+// Ready returns nil if every role of a node serves requests, and otherwise the reason. It does not wait.
+func (c *Cluster) Ready(id int) error {
+	c.t.Helper()
+	m := c.member(id)
+	m.mu.Lock()
+	p := m.process
+	m.mu.Unlock()
+	if p == nil || p.ended.Load() || p.node.Load() == nil {
+		return fmt.Errorf("node %d does not run", id)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return p.node.Load().Ready(ctx)
 }
 
 // describe returns the topics with these names, or all topics without names.

@@ -51,7 +51,8 @@ func (c *Cluster) Cut(a, b int) {
 	c.inject(chaos.Fault{Kind: chaos.Cut, Peer: name(b)}, a)
 }
 
-// Delay delays all data between two nodes, in both directions. b can be [Everyone] or [Clients].
+// Delay delays all data between two nodes, in both directions. b can be [Everyone] or [Clients]. It replaces an
+// earlier delay between them.
 func (c *Cluster) Delay(a, b int, d time.Duration) {
 	c.t.Helper()
 	c.inject(chaos.Fault{Kind: chaos.Delay, Peer: name(b), Delay: d}, a)
@@ -67,6 +68,13 @@ func (c *Cluster) SlowDisk(id int, d time.Duration) {
 func (c *Cluster) FullDisk(id int) {
 	c.t.Helper()
 	c.inject(chaos.Fault{Kind: chaos.FullDisk}, id)
+}
+
+// Wipe kills a node and starts it with an empty disk. A controller first leaves the quorum, and Wipe waits until it has
+// joined again as a new member. The only controller of a cluster cannot be wiped.
+func (c *Cluster) Wipe(id int) {
+	c.t.Helper()
+	c.inject(chaos.Fault{Kind: chaos.Wipe}, id)
 }
 
 // Heal ends all faults. Paused nodes continue, and nodes that do not run start again.

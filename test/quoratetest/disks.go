@@ -2,9 +2,7 @@ package quoratetest
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
-	"sync/atomic"
 
 	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/internal/env/faultenv"
@@ -104,11 +102,11 @@ func (c *Cluster) Files(id int) map[string][]byte {
 // member returns the node with this id, or fails the test.
 func (c *Cluster) member(id int) *member {
 	c.t.Helper()
-	members, err := c.members(chaos.Fault{Node: strconv.Itoa(id)})
-	if err != nil {
-		c.t.Fatal(err)
+	m := c.find(id)
+	if m == nil {
+		c.t.Fatalf("quoratetest: the cluster has no node %d", id)
 	}
-	return members[0]
+	return m
 }
 
 // count adds to the result of LostWrites.
@@ -117,22 +115,15 @@ func (c *Cluster) count(loss faultenv.Loss) {
 	c.torn.Add(int64(loss.Torn))
 }
 
-// powerOff ends all these nodes before it waits for any of them. With writesBack, a random part of their unsynced data has
-// reached the disk.
-func powerOff(members []*member, writesBack bool) {
-	for _, m := range members {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		if m.process != nil {
-			m.vanish(m.process)
-		}
-	}
-	for _, m := range members {
-		if m.end(false); writesBack {
-			m.losePower(m.random)
-		} else {
-			m.losePower(nil)
-		}
+// powerOff discards the unsynced data of a node that does not run. With writesBack, a random part of it has reached the
+// disk.
+func (m *member) powerOff(writesBack bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.collect(); writesBack {
+		m.losePower(m.random)
+	} else {
+		m.losePower(nil)
 	}
 }
 
@@ -149,7 +140,7 @@ func (m *member) corrupt(f chaos.Fault) (chaos.Place, error) {
 	m.collect()
 	p, err := f.Apply(m.disk, dataDir, m.random)
 	if err == nil {
-		m.cluster.logs.logger(new(atomic.Bool)).Info("damaged", "node", m.id, "file", p.File, "byte", p.Byte, "damage", f.Damage)
+		m.cluster.logs.note("damaged", "node", m.ID, "file", p.File, "byte", p.Byte, "damage", f.Damage)
 	}
 	return p, err
 }
@@ -160,10 +151,4 @@ func (m *member) detach() {
 	m.detached = true
 	m.disk.Detach()
 	m.cluster.count(m.disk.DropUnsynced(nil))
-}
-
-func (m *member) isDetached() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.detached
 }

@@ -21,6 +21,11 @@
 // replicas, and a write with acks=all needs two of them. Any Kafka client can connect to the addresses of
 // [Cluster.Bootstrap].
 //
+// With [Combined], the nodes have both roles. With [Secure], the cluster has TLS, SCRAM and ACLs, and a client logs in
+// like this:
+//
+//	client, err := kgo.NewClient(c.ClientOptions(quoratetest.Admin)...)
+//
 // [Cluster.PowerOff] discards what nodes have not synced, and [Cluster.Corrupt] damages a record or a file.
 //
 // In a test with [testing/synctest], the clients must connect with [Cluster.Dialer], because the virtual time does not
@@ -29,7 +34,10 @@
 //
 // # Guarantees
 //
-// The nodes run the code of `quorate server`, but their disks are in memory. A killed node sends and writes nothing after
+// The nodes run the code of `quorate server`, but their disks are in memory. The plan of the nodes and the effect of
+// each fault are those of `quorate dev`, except that a paused node is only cut off.
+//
+// A killed node sends and writes nothing after
 // [Cluster.Kill] has begun. If the test fails, the logs of all nodes and the times of all faults are part of its output.
 // When the test has ended, no goroutine and no connection of the cluster remains.
 //

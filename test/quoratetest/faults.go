@@ -6,41 +6,38 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strconv"
-	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate/internal/chaos"
+	"github.com/quorate/quorate/internal/cluster"
+	"github.com/quorate/quorate/internal/cluster/runner"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
-	"github.com/quorate/quorate/internal/node"
 )
 
 var _ chaos.Cluster = (*Cluster)(nil)
 
 // Access implements chaos.Cluster.
-func (c *Cluster) Access() chaos.Access {
-	return chaos.Access{ClusterID: c.id, Kafka: c.Bootstrap(), Controllers: c.controllers(), Network: c.network.Host(clientsHost)}
-}
+func (c *Cluster) Access() chaos.Access { return c.access }
 
 // Nodes implements chaos.Cluster.
 func (c *Cluster) Nodes(context.Context) ([]chaos.Node, error) {
 	c.faultsMu.Lock()
 	defer c.faultsMu.Unlock()
-	var nodes []chaos.Node
-	for _, m := range c.nodes {
-		n := chaos.Node{ID: m.id, Controller: m.role == node.Controller, Broker: m.role == node.Broker, State: chaos.Ended}
-		switch {
-		case m.runs() && c.isPaused(m):
-			n.State = chaos.Paused
-		case m.runs():
-			n.State = chaos.Running
-		}
-		nodes = append(nodes, n)
+	return c.states(), nil
+}
+
+// states returns the states of the nodes. c.faultsMu must be locked.
+func (c *Cluster) states() []chaos.Node {
+	return c.faults.Nodes(c.plan, func(id int) bool { return c.find(id).runs() })
+}
+
+// find returns the node with this id, or nil.
+func (c *Cluster) find(id int) *member {
+	if i := slices.IndexFunc(c.nodes, func(m *member) bool { return m.ID == id }); i >= 0 {
+		return c.nodes[i]
 	}
-	slices.SortFunc(nodes, func(a, b chaos.Node) int { return a.ID - b.ID })
-	return nodes, nil
+	return nil
 }
 
 // LostWrites returns how many unsynced writes the crashes of machines have removed completely, and how many in part.
@@ -50,132 +47,90 @@ func (c *Cluster) LostWrites() (lost, torn int) { return int(c.lost.Load()), int
 func (c *Cluster) isReachable(id int) bool {
 	c.faultsMu.Lock()
 	defer c.faultsMu.Unlock()
-	return slices.ContainsFunc(c.nodes, func(m *member) bool { return m.id == id && m.runs() }) &&
-		!slices.ContainsFunc(c.faults, func(f chaos.Fault) bool {
-			return f.Node == strconv.Itoa(id) && (f.Kind == chaos.Pause || f.Kind == chaos.Cut && f.Peer == chaos.Everyone)
-		})
+	m := c.find(id)
+	return m != nil && m.runs() && !c.faults.Isolated(id)
 }
 
-func (c *Cluster) isPaused(m *member) bool {
-	return slices.Contains(c.faults, chaos.Fault{Kind: chaos.Pause, Node: strconv.Itoa(m.id)})
-}
-
-// Inject implements chaos.Cluster. A paused node continues to run, but its connections do not transfer data. A controller
-// must be removed from the quorum before it is wiped, and added again afterwards.
-func (c *Cluster) Inject(_ context.Context, f chaos.Fault) error {
+// Inject implements chaos.Cluster. A paused node continues to run, but its connections do not transfer data. A fault
+// that would change nothing, for example the pause of a killed node, is no error.
+func (c *Cluster) Inject(ctx context.Context, f chaos.Fault) error {
+	c.logs.note("fault", "fault", f.String())
+	switch {
+	case f.Kind == chaos.CutTail || f.Kind == chaos.FlipByte:
+		return fmt.Errorf("quoratetest: the fault %s needs real files; use Corrupt", f.Kind)
+	case (f.Kind == chaos.SlowDisk || f.Kind == chaos.SlowNode) && !canDelayDisks():
+		return errors.New("slow disks are not possible with testing/synctest, because its time can stop while goroutines wait for mutexes")
+	}
 	c.faultsMu.Lock()
-	defer c.faultsMu.Unlock()
-	c.logs.logger(new(atomic.Bool)).Info("fault", "fault", f.String())
-	if f.Kind == chaos.Heal && f.Node == "" {
-		return c.heal(f)
+	step, err := c.faults.Apply(c.states(), f, 0)
+	if err == nil && !step.Replaces {
+		err = c.take(step)
 	}
-	members, err := c.members(f)
-	if err != nil {
-		return err
+	c.faultsMu.Unlock()
+	if step.Replaces { // other faults may begin and end while the quorum changes
+		err = runner.Replace(ctx, c.client, step.Actions[0].Node, func() (err error) {
+			c.faultsMu.Lock()
+			defer c.faultsMu.Unlock()
+			if step, err = c.faults.Apply(c.states(), f, 0); err == nil {
+				err = c.take(step)
+			}
+			return err
+		})
 	}
-	m := members[0]
-	switch f.Kind {
-	case chaos.PowerOff, chaos.PowerLoss:
-		powerOff(members, f.Kind == chaos.PowerLoss)
+	if r, ok := errors.AsType[*cluster.Refusal](err); ok && r.Reason != cluster.Invalid {
 		return nil
-	case chaos.Restart:
-		return restart(members)
+	}
+	return err
+}
+
+// take takes the actions of a step. c.faultsMu must be locked.
+func (c *Cluster) take(step cluster.Step) (err error) {
+	c.faults = step.Faults
+	defer c.setRules() // a pause is a rule here, and it ends with its process
+	for _, a := range step.Actions {
+		switch m := c.find(a.Node); a.Op {
+		case cluster.Halt:
+			m.halt()
+		case cluster.Kill:
+			m.kill()
+		case cluster.DropUnsynced:
+			m.powerOff(step.Fault.Kind == chaos.PowerLoss)
+		case cluster.Wipe:
+			err = m.wipe()
+		case cluster.Alter:
+			err = m.alter(step.Fault)
+		case cluster.Start:
+			c.setRules()
+			err = m.start()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// alter changes the files, the disk or the clock of a node.
+func (m *member) alter(f chaos.Fault) (err error) {
+	switch f.Kind {
 	case chaos.Corrupt:
-		_, err := m.corrupt(f)
-		return err
+		_, err = m.corrupt(f)
 	case chaos.DetachDisk:
 		m.detach()
-		return nil
 	case chaos.WriteError:
 		m.disk.FailWriteBack()
 		m.disk.DropCache()
-		return nil
-	case chaos.SlowDisk, chaos.SlowNode:
-		if !canDelayDisks() {
-			return errors.New("slow disks are not possible with testing/synctest, because its time can stop while goroutines wait for mutexes")
-		}
-		c.faults = append(c.faults, f)
-	case chaos.Kill:
-		m.kill()
-		return nil
-	case chaos.Wipe:
-		m.kill()
-		if err := c.wipe(m); err != nil {
-			return err
-		}
-		return m.start()
 	case chaos.Clock:
 		m.clock.StepWall(f.Delay)
-		return nil
-	case chaos.Resume:
-		c.faults = slices.DeleteFunc(c.faults, func(old chaos.Fault) bool { return old == chaos.Fault{Kind: chaos.Pause, Node: f.Node} })
-	case chaos.Heal:
-		return c.heal(f)
-	default:
-		c.faults = append(c.faults, f)
 	}
-	c.applyFaults()
-	return nil
-}
-
-// members returns the nodes of a fault. Only a loss of power and a restart may have several.
-func (c *Cluster) members(f chaos.Fault) ([]*member, error) {
-	found := slices.DeleteFunc(slices.Clone(c.nodes), func(m *member) bool { return !f.Affects(m.id) })
-	switch {
-	case f.Node == "":
-		return nil, fmt.Errorf("quoratetest: the fault %s needs a node", f.Kind)
-	case f.Node != chaos.Everyone && len(found) <= strings.Count(f.Node, ","):
-		return nil, fmt.Errorf("quoratetest: the cluster has no node %q", f.Node)
-	case len(found) > 1 && f.Kind != chaos.PowerOff && f.Kind != chaos.PowerLoss && f.Kind != chaos.Restart:
-		return nil, fmt.Errorf("quoratetest: the fault %s needs one node, not %q", f.Kind, f.Node)
-	}
-	return found, nil
-}
-
-// restart kills the nodes that run, and starts all of them.
-func restart(members []*member) error {
-	for _, m := range members {
-		m.kill()
-		if err := m.start(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// heal ends the faults of a connection or of a disk, or all faults. Then all nodes run.
-func (c *Cluster) heal(f chaos.Fault) error {
-	c.faults = slices.DeleteFunc(c.faults, func(old chaos.Fault) bool {
-		switch {
-		case f.Node == "":
-			return true
-		case old.Kind == chaos.Pause:
-			return false
-		case f.Peer == "" || old.Peer == "":
-			return old.Node == f.Node && old.Peer == f.Peer
-		}
-		return old.Node == f.Node && old.Peer == f.Peer || old.Node == f.Peer && old.Peer == f.Node
-	})
-	c.applyFaults()
-	if f.Node != "" {
-		return nil
-	}
-	for _, m := range c.nodes {
-		if !m.runs() || m.isDetached() {
-			m.kill()
-			if err := m.start(); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return err
 }
 
 // addLatency selects the constant times of connections and disks, see [Latency].
 func (c *Cluster) addLatency(max time.Duration) {
 	hosts := []string{clientsHost}
 	for _, m := range c.nodes {
-		hosts = append(hosts, strconv.Itoa(m.id))
+		hosts = append(hosts, m.host)
 		if canDelayDisks() {
 			m.syncTime = rand.N(max)
 		}
@@ -185,59 +140,37 @@ func (c *Cluster) addLatency(max time.Duration) {
 			c.latencies = append(c.latencies, faultenv.LinkRule{From: from, To: to, Delay: rand.N(max)})
 		}
 	}
-	c.applyFaults()
+	c.setRules()
 }
 
 func canDelayDisks() bool { return faultenv.DelaysInBubbles || !hasVirtualTime() }
 
-// applyFaults passes the faults in c.faults to the network and the disks.
-func (c *Cluster) applyFaults() {
-	links := slices.Clone(c.latencies)
-	for _, f := range c.faults {
-		l := faultenv.LinkRule{From: f.Node, To: f.Peer, Cut: f.Kind == chaos.Cut, Drop: f.Kind == chaos.Drop, Delay: f.Delay}
-		switch f.Kind {
-		case chaos.Pause:
-			l.To, l.Cut = chaos.Everyone, true
-		case chaos.SlowNode:
-			l.To, l.Delay, l.Jitter = chaos.Everyone, 0, f.Delay
-		case chaos.Reorder:
-			l.Delay, l.Jitter = 0, f.Delay
-		case chaos.Cut, chaos.Delay, chaos.Drop:
-		default:
-			continue
+// setRules passes the faults in effect to the network and the disks.
+func (c *Cluster) setRules() {
+	links := slices.Concat(c.latencies, c.faults.Links())
+	for _, m := range c.nodes {
+		if c.faults.Has(m.ID, chaos.Pause) {
+			links = append(links, faultenv.LinkRule{From: m.host, To: chaos.Everyone, Cut: true}, faultenv.LinkRule{From: chaos.Everyone, To: m.host, Cut: true})
 		}
-		links = append(links, l)
-		if !f.OneWay {
-			l.From, l.To = l.To, l.From
-			links = append(links, l)
-		}
+		m.setDiskRules(c.faults.Disk(m.ID))
 	}
 	c.network.SetRules(links)
-	for _, m := range c.nodes {
-		m.applyDiskFaults(c.faults)
-	}
 }
 
-// applyDiskFaults replaces the faults of the member's disk.
-func (m *member) applyDiskFaults(faults []chaos.Fault) {
-	for _, remove := range m.removeFaults {
+// setDiskRules replaces the faults of the member's disk. Only the first matching rule applies to a call.
+func (m *member) setDiskRules(d cluster.Disk) {
+	old := m.removeRules
+	m.removeRules = nil
+	add := func(r faultenv.Rule) { m.removeRules = append(m.removeRules, m.faults.Add(r)) }
+	if d.Full {
+		add(faultenv.Rule{Kind: "write", Err: env.ErrNoSpace})
+	} else if d.Delay > 0 {
+		add(faultenv.Rule{Kind: "write", Delay: d.Delay})
+	}
+	if delay := max(d.Delay, m.syncTime); delay > 0 {
+		add(faultenv.Rule{Kind: "sync*", Delay: delay})
+	}
+	for _, remove := range old { // last, so that a fault that continues is not interrupted
 		remove()
-	}
-	m.removeFaults = nil
-	if m.syncTime > 0 {
-		defer func() { // last, because only the first rule applies to a call
-			m.removeFaults = append(m.removeFaults, m.faults.Add(faultenv.Rule{Kind: "sync*", Delay: m.syncTime}))
-		}()
-	}
-	for _, f := range faults {
-		switch {
-		case f.Node != strconv.Itoa(m.id):
-		case f.Kind == chaos.FullDisk:
-			m.removeFaults = append(m.removeFaults, m.faults.Add(faultenv.Rule{Kind: "write", Err: env.ErrNoSpace}))
-		case f.Kind == chaos.SlowDisk, f.Kind == chaos.SlowNode:
-			for _, kind := range []string{"write", "sync*"} {
-				m.removeFaults = append(m.removeFaults, m.faults.Add(faultenv.Rule{Kind: kind, Delay: f.Delay}))
-			}
-		}
 	}
 }

@@ -7,13 +7,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"path"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/quorate/quorate"
-	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/cluster"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
 	"github.com/quorate/quorate/internal/node"
@@ -22,19 +21,18 @@ import (
 
 // member is a node of the cluster.
 type member struct {
-	cluster           *Cluster
-	id                int
-	role              node.Role
-	host              string // part of the addresses
-	directory         image.UUID
-	kafka, grpc, raft string  // addresses of the listeners
-	socket            *socket // for clients that do not use Dialer; nil for controllers and with virtual time
-	config            *node.Config
-	clock             *faultenv.Clock
-	disk              *faultenv.Disk
-	faults            *faultenv.Faults // the faults of the disk
-	removeFaults      []func()         // remove the rules of applyDiskFaults from faults
-	syncTime          time.Duration    // of the disk, see Latency
+	cluster.Node
+	cluster     *Cluster
+	plan        cluster.Plan
+	host        string   // the name in the rules of the network
+	set         []string // settings that override all others
+	socket      *socket  // for clients that do not use Dialer; nil for controllers and with virtual time
+	clock       *faultenv.Clock
+	disk        *faultenv.Disk
+	faults      *faultenv.Faults // the faults of the disk
+	removeRules []func()         // remove the rules of setDiskRules from faults
+	syncTime    time.Duration    // of the disk, see Latency
+	reload      chan struct{}    // has the effect of SIGHUP
 
 	mu       sync.Mutex // held while the node starts or ends
 	boots    int        // number of crashes of the machine
@@ -45,7 +43,8 @@ type member struct {
 
 // process is one run of a node. It has the role of an operating system process.
 type process struct {
-	ended  atomic.Bool // the node was killed, or it has crashed
+	node   atomic.Pointer[quorate.Node] // nil until the listeners are open
+	ended  atomic.Bool                  // the node was killed, or it has crashed
 	cancel context.CancelFunc
 	done   chan struct{}
 	err    error // the result of the node; set when done is closed
@@ -54,7 +53,7 @@ type process struct {
 // env returns the network, the files and the clock of the node.
 func (m *member) env() *env.Env {
 	return &env.Env{
-		Network: m.cluster.network.Host(strconv.Itoa(m.id)), FS: faultenv.NewFS(m.disk, m.faults), Clock: m.clock,
+		Network: m.cluster.network.Host(m.host), FS: withPEM{faultenv.NewFS(m.disk, m.faults)}, Clock: m.clock,
 		RaftStorage: simstorage.Storage{},
 	}
 }
@@ -63,7 +62,11 @@ func (m *member) env() *env.Env {
 func (m *member) start() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.detached {
+	config, err := m.config()
+	if err != nil {
+		return err
+	}
+	if m.collect(); m.detached {
 		m.disk.Remount(nil)
 		m.detached = false
 	}
@@ -71,14 +74,14 @@ func (m *member) start() error {
 	if err := m.writeBootID(); err != nil {
 		return err
 	}
-	m.cluster.network.Up(strconv.Itoa(m.id))
+	m.cluster.network.Up(m.host)
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &process{cancel: cancel, done: make(chan struct{})}
 	m.process = p
 	if m.socket != nil {
 		m.socket.open(ctx)
 	}
-	logger := m.cluster.logs.logger(&p.ended).With("node", m.id)
+	logger := m.cluster.logs.logger(m, &p.ended).With("node", m.ID)
 	e := m.env()
 	e.RaftStorage = raftStorage{fail: func(err error) {
 		logger.Error("the term or vote could not be written", "error", err)
@@ -88,8 +91,10 @@ func (m *member) start() error {
 		defer close(p.done)
 		n, err := quorate.Start(node.Adjust(ctx, func(o *node.RunOptions) {
 			o.Env, o.Version, o.Panics, o.MakePrivate, o.Fatal = e, "quoratetest", nil, nil, func(error) { m.vanish(p) }
-		}), m.config.Given(), quorate.Options{Logger: logger})
+			o.Reload = m.reload
+		}), config.Given(), quorate.Options{Logger: logger})
 		if err == nil {
+			p.node.Store(n)
 			err = n.Wait()
 		} else if errors.Is(err, context.Canceled) {
 			err = nil // stopped during the start
@@ -123,15 +128,24 @@ func (m *member) vanish(p *process) {
 	if m.socket != nil {
 		m.socket.refuse()
 	}
-	m.cluster.network.Down(strconv.Itoa(m.id))
+	m.cluster.network.Down(m.host)
 	p.cancel()
+}
+
+// halt ends all effects of the node, but does not wait for its goroutines.
+func (m *member) halt() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.process != nil {
+		m.vanish(m.process)
+	}
 }
 
 // kill ends the node and waits for its goroutines. It does nothing if the node does not run.
 func (m *member) kill() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.end(m.cluster.losesData)
+	m.end(m.cluster.options.losesData)
 }
 
 // end is like kill, but m.mu must be locked. With losesPower, the machine of the node crashes too.

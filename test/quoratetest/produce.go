@@ -21,16 +21,16 @@ func (c *Cluster) Produce(topic string, values ...string) {
 	c.t.Helper()
 	c.producerOnce.Do(func() {
 		dial := c.Dialer()
-		c.producer, c.producerErr = kgo.NewClient(
-			kgo.SeedBrokers(c.Bootstrap()...), kgo.AllowAutoTopicCreation(), kgo.DisableClientMetrics(),
-			kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-				ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-				defer cancel()
-				return dial(ctx, network, address)
-			}),
+		options := c.clientOptions(Admin, func(ctx context.Context, network, address string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+			defer cancel()
+			return dial(ctx, network, address)
+		})
+		c.producer, c.producerErr = kgo.NewClient(append(options,
+			kgo.AllowAutoTopicCreation(), kgo.DisableClientMetrics(),
 			kgo.ProduceRequestTimeout(requestTimeout), kgo.RequestTimeoutOverhead(requestTimeout),
 			kgo.MetadataMinAge(metadataAge), kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }), kgo.RequestRetries(int(awaitMax/retryPause)),
-		)
+		)...)
 	})
 	err := c.producerErr
 	if err == nil {

@@ -18,9 +18,10 @@ TIME   ?= 60s
 FUZZ   ?=
 WORLDS ?=
 BUG    ?=
+RUN    ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build test-short test-unit test-process test-clients test-outside screenshots test lint proto proto-check compat upgrade rewrite bench acceptance chaos sim sim-bugs patterns model counts fuzz clean
+.PHONY: help build test-short test-unit test-process test-clients test-outside test-kafka screenshots test lint proto proto-check compat upgrade rewrite bench acceptance chaos sim sim-bugs patterns model counts fuzz clean
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -45,6 +46,9 @@ test-clients: ## run client libraries against a cluster; KAFKA=HOST:PORT,... sel
 
 test-outside: ## run the tests of the public API from another module
 	@.ci/test outside
+
+test-kafka: ## run Apache Kafka's brokers and tools with Quorate; needs Maven and a JDK; RUN= selects tests by name
+	QUORATE_TEST_KAFKA=1 go test -count=1 -v -parallel 1 -timeout 60m -run '$(RUN)' ./test/kafka
 
 screenshots: ## write docs/console-*.png; needs Chromium, and TMPDIR on a disk that is not almost full
 	cd test/clients && SCREENSHOTS=1 go test -count 1 -timeout 5m -run TestConsole .

@@ -25,6 +25,7 @@ import (
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/forward"
 	"github.com/quorate/quorate/internal/security/certs"
 	brokerpb "github.com/quorate/quorate/proto/broker/v1"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
@@ -141,9 +142,13 @@ func (b *Broker) makeParts() error {
 	b.cfg.Kafka.Authorizer, b.cfg.Kafka.Audit, b.cfg.Kafka.Panics = b.cfg.Authorizer, b.cfg.Audit, b.cfg.Panics
 	b.kafka = kafka.NewServer(b.cfg.Kafka, kafka.Backend{
 		Metadata: clusterView{b}, Settings: b.cfg.Settings, Partitions: b.replicas, LogDir: logDir{b},
-		Admin: &admin{
-			id: b.cfg.ID, operator: b.grpc.operator, reader: controllerpb.NewReaderApiClient(b.client), now: b.env.Now, applied: b.applied, newest: b.newest.Image,
-			connect: func(node certs.Target, address string) (grpc.ClientConnInterface, error) {
+		Admin: &forward.Admin{
+			ID: b.cfg.ID, Operator: b.grpc.operator, Reader: controllerpb.NewReaderApiClient(b.client), Now: b.env.Now, Newest: b.newest.Image,
+			Applied: func(ctx context.Context, offset image.MetadataOffset) error {
+				_, err := b.applied.WaitOffset(ctx, offset)
+				return err
+			},
+			Connect: func(node certs.Target, address string) (grpc.ClientConnInterface, error) {
 				return b.client.ConnTo(node, address)
 			},
 		},

@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/broker/replicas"
 	"github.com/quorate/quorate/broker/transactions"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/forward"
 	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
@@ -53,7 +54,7 @@ func (b *Broker) newTransactions() *transactions.Manager {
 			return image.MetadataOffset(r.GetMetadataOffset()), err
 		},
 		Connect: func(id image.BrokerID) (grpc.ClientConnInterface, error) {
-			address, ok := activeAddress(b.newest.Image(), id)
+			address, ok := forward.ActiveAddress(b.newest.Image(), id)
 			if !ok {
 				return nil, fmt.Errorf("broker: broker %d is fenced or not registered", id)
 			}

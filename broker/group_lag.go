@@ -17,6 +17,7 @@ import (
 
 	"github.com/quorate/quorate/broker/coordinator/group"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/forward"
 	"github.com/quorate/quorate/internal/security/certs"
 	brokerpb "github.com/quorate/quorate/proto/broker/v1"
 )
@@ -187,7 +188,7 @@ func (l *groupLag) ends(im *image.Image) map[image.PartitionID]int64 {
 
 // ask returns the state of a broker's replicas, or nil if the broker does not answer.
 func (l *groupLag) ask(ctx context.Context, im *image.Image, id image.BrokerID, partitions []*brokerpb.ReplicaPartition) []*brokerpb.HeldReplica {
-	address, ok := activeAddress(im, id)
+	address, ok := forward.ActiveAddress(im, id)
 	if !ok {
 		return nil
 	}

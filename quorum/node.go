@@ -65,6 +65,7 @@ type Node struct {
 	health      *health.Server
 	client      *client.Client
 	attached    *Attachment
+	shared      func(context.Context, net.Listener) error // see Share
 	// processes ends the sessions of brokers whose process has ended. It is set by Run.
 	processes *brokerProcesses
 	// replaying limits how many images are built from the log at the same time. It contains one element for each of
@@ -200,7 +201,7 @@ func (n *Node) run(ctx context.Context) (err error) {
 	parts.Go(func() { n.keepRegistered(running) })
 	parts.Go(func() { n.membership.Run(running) })
 	failed := make(chan error, 1)
-	n.serve(running, listener, &parts, failed)
+	n.serve(running, n.share(running, listener, &parts, failed), &parts, failed)
 	select {
 	case <-ctx.Done():
 	case <-n.life.halted.Done():

@@ -43,7 +43,7 @@ type changeAnswer interface {
 func (s *Server) awaitChange(ctx context.Context, answer changeAnswer, err error, validateOnly, anyDone bool) error {
 	switch {
 	case err != nil:
-		return forwardError(err)
+		return s.forwardError(err)
 	case validateOnly || !anyDone:
 		return nil
 	}

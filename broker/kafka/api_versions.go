@@ -5,8 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/quorate/quorate/fsm/image"
 )
 
 // softwareNameBytesMax limits the name and the version of a client library. Each connection stores them for log lines.
@@ -45,7 +43,7 @@ func (s *Server) apiVersions(r *request) {
 }
 
 func (s *Server) addFeatures(r *request, resp *kmsg.ApiVersionsResponse) {
-	for _, f := range image.SupportedFeatures() {
+	for _, f := range supportedFeatures() {
 		if f.Min == 0 && r.version < 4 {
 			continue
 		}
@@ -55,9 +53,9 @@ func (s *Server) addFeatures(r *request, resp *kmsg.ApiVersionsResponse) {
 	}
 	im := s.backend.Metadata.Image()
 	resp.FinalizedFeaturesEpoch = int64(im.Offset())
-	for name, level := range im.Features() {
+	for _, f := range finalizedFeatures(im) {
 		k := kmsg.NewApiVersionsResponseFinalizedFeature()
-		k.Name, k.MinVersionLevel, k.MaxVersionLevel = name, int16(level), int16(level)
+		k.Name, k.MinVersionLevel, k.MaxVersionLevel = f.Name, int16(f.Min), int16(f.Max)
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, k)
 	}
 }

@@ -27,6 +27,8 @@ type Backend struct {
 	Groups Groups
 	// Transactions may be nil. Then transactional producers are refused.
 	Transactions Transactions
+	// Controller is nil on a broker.
+	Controller *Controller
 }
 
 // Coordinator passes requests to the coordinators on this broker. Each partition of an internal topic has one.

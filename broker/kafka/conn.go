@@ -116,7 +116,10 @@ func (c *conn) handshake() string {
 	if c.listener.TLS == nil {
 		return ""
 	}
-	stream, err := c.listener.TLS.Accept(c.ctx, c.nc)
+	stream, err := c.nc, error(nil)
+	if c.s.backend.Controller == nil {
+		stream, err = c.listener.TLS.Accept(c.ctx, c.nc)
+	}
 	if errors.Is(err, io.EOF) {
 		return reasonPeerClosed
 	}

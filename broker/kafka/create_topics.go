@@ -50,7 +50,7 @@ func (s *Server) createTopicsVia(ctx context.Context, r *request, req *kmsg.Crea
 	if len(ask.Topics) > 0 {
 		var err error
 		if answer, err = s.backend.Admin.CreateTopics(ctx, r.caller, ask); err != nil {
-			failure = forwardError(err)
+			failure = s.forwardError(err)
 		}
 	}
 	made := map[string]*controllerpb.CreatableTopicResult{}

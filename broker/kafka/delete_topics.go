@@ -133,7 +133,7 @@ func (s *Server) askDelete(ctx context.Context, r *request, ask *controllerpb.De
 	before := s.backend.Metadata.Image()
 	answer, err := s.backend.Admin.DeleteTopics(ctx, r.caller, ask)
 	if err != nil {
-		err = forwardError(err)
+		err = s.forwardError(err)
 	}
 	done := false
 	byKey := map[deleteKey]*controllerpb.DeletableTopicResult{}

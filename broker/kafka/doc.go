@@ -6,6 +6,9 @@
 // lists the APIs and versions. The package stores no records and decides nothing about the cluster: records go to
 // [Partitions], changes to [Admin], and metadata comes from the broker's image.
 //
+// A server with a [Controller] runs on a controller. It serves the administrative APIs with the same handlers, and the
+// APIs that only Kafka's brokers use.
+//
 // # Usage
 //
 //	cfg := kafka.DefaultConfig()
@@ -19,7 +22,7 @@
 //
 // The requests of a connection take effect in their order, and the responses have the same order. Each request is
 // answered once, or its connection is closed. A response contains only broker addresses of the listener that received
-// the request. Clients never receive NOT_CONTROLLER. If it is unknown whether a change
+// the request. Clients of a broker never receive NOT_CONTROLLER. If it is unknown whether a change
 // was made, they receive REQUEST_TIMED_OUT. A Produce request with acks=-1 is acknowledged after
 // [Partition].IsReplicated has returned true, and only if the broker has led the partition without interruption since
 // the append.

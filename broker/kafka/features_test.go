@@ -24,7 +24,8 @@ func featureUpdates(pairs ...any) *kmsg.UpdateFeaturesRequest {
 // Every version of the request finalizes levels, and ApiVersions returns them with their metadata offset.
 func TestUpdateFeaturesOverKafka(t *testing.T) {
 	const elr = image.FeatureEligibleLeaderReplicas
-	const all = "eligible.leader.replicas.version=0-1 group.version=0-1 metadata.version=1-3 transaction.version=0-2"
+	const all = "eligible.leader.replicas.version=0-1 group.version=0-1 kraft.version=1-1 metadata.version=21-33 share.version=0-2 streams.version=0-1 transaction.version=0-2"
+	const always = " kraft.version=1-1 metadata.version=25-25"
 	r := start(t)
 	w := r.dial()
 	finalized := func(version int16) string {
@@ -44,7 +45,7 @@ func TestUpdateFeaturesOverKafka(t *testing.T) {
 		}
 		return text
 	}
-	if got, want := finalized(4), "supported "+all+" finalized"; got != want {
+	if got, want := finalized(4), "supported "+all+" finalized"+always; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 	update := func(version int16, req *kmsg.UpdateFeaturesRequest, code int16) {
@@ -66,11 +67,14 @@ func TestUpdateFeaturesOverKafka(t *testing.T) {
 	if got := r.b.Image().Feature(elr); got != 0 {
 		t.Errorf("level %d though nothing was changed", got)
 	}
-	update(2, featureUpdates(elr, 1, 1), 0)
+	update(2, featureUpdates("kraft.version", 0, 2), kerr.InvalidUpdateVersion.Code)
+	update(2, featureUpdates("metadata.version", 24, 1), kerr.InvalidUpdateVersion.Code)
+	update(1, featureUpdates("kraft.version", 1, 1, "metadata.version", 25, 1), 0)
+	update(2, featureUpdates(elr, 1, 1, "kraft.version", 1, 1), 0)
 	update(1, featureUpdates(elr, 0, 1), kerr.InvalidUpdateVersion.Code)
 	for version, want := range map[int16]string{
-		0: "supported finalized", 2: "supported finalized", 3: "supported metadata.version=1-3 finalized " + elr + "=1-1",
-		4: "supported " + all + " finalized " + elr + "=1-1",
+		0: "supported finalized", 2: "supported finalized", 3: "supported kraft.version=1-1 metadata.version=21-33 finalized " + elr + "=1-1" + always,
+		4: "supported " + all + " finalized " + elr + "=1-1" + always,
 	} {
 		if got := finalized(version); got != want {
 			t.Errorf("v%d: %s, want %s", version, got, want)

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -59,18 +60,27 @@ type Metrics struct {
 }
 
 // NewMetrics returns new metrics and registers them with reg, unless reg is nil.
-func NewMetrics(reg prometheus.Registerer) *Metrics {
+func NewMetrics(reg prometheus.Registerer) *Metrics { return newMetrics(reg, "quorate_") }
+
+// NewControllerMetrics is like NewMetrics for the server of a controller. The names begin with quorate_controller_kafka, so
+// that a process can have both roles.
+func NewControllerMetrics(reg prometheus.Registerer) *Metrics {
+	return newMetrics(reg, "quorate_controller_")
+}
+
+func newMetrics(reg prometheus.Registerer, prefix string) *Metrics {
+	named := func(name string) string { return strings.Replace(name, "quorate_", prefix, 1) }
 	m := &Metrics{
 		connections: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "quorate_kafka_connections", Help: "Open client connections."}),
+			Name: named("quorate_kafka_connections"), Help: "Open client connections."}),
 		closes: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "quorate_kafka_connections_closed_total", Help: "Client connections closed or refused, by reason."}, []string{"reason"}),
+			Name: named("quorate_kafka_connections_closed_total"), Help: "Client connections closed or refused, by reason."}, []string{"reason"}),
 		logins: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "quorate_kafka_logins_total", Help: "Logins of clients with TLS or SASL, by listener and result."}, []string{"listener", "result"}),
+			Name: named("quorate_kafka_logins_total"), Help: "Logins of clients with TLS or SASL, by listener and result."}, []string{"listener", "result"}),
 		throttled: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "quorate_kafka_throttle_seconds_total", Help: "Delays of clients that have exceeded a quota, by quota."}, []string{"quota"}),
+			Name: named("quorate_kafka_throttle_seconds_total"), Help: "Delays of clients that have exceeded a quota, by quota."}, []string{"quota"}),
 		requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "quorate_kafka_request_seconds", Help: "Time from a request's arrival until its answer was written, by API.",
+			Name: named("quorate_kafka_request_seconds"), Help: "Time from a request's arrival until its answer was written, by API.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 4, 10)}, []string{"api"}),
 	}
 	for _, reason := range reasons {

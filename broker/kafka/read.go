@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quorate/quorate/internal/protocol"
+	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // read reads requests until the connection ends or the server shuts down. If it returns a reason, the connection must
@@ -147,7 +148,10 @@ func (c *conn) readRequest(br *bufio.Reader, n int) (r *request, reason string) 
 	if err != nil {
 		return nil, c.malformed(h, err)
 	}
-	r = &request{header: h, conn: c, entry: e, body: body, size: n, quotas: c.findQuotas(h)}
+	r = &request{header: h, conn: c, entry: e, body: body, size: n}
+	if !e.ofBrokers {
+		r.quotas = c.findQuotas(h)
+	}
 	if reason = c.decode(r, rest); reason != "" {
 		return nil, reason
 	}
@@ -194,7 +198,7 @@ func (c *conn) start(r *request, handle handler) (reason string) {
 	r.arrived = c.s.clock.Now()
 	r.metrics = c.s.metrics
 	r.ctx = c.ctx
-	r.listener, r.encrypted = c.listener.Name, c.listener.TLS != nil
+	r.listener, r.encrypted = c.listener.Name, certs.PeerOf(c.stream).TLS
 	r.ready = make(chan struct{})
 	r.caller = c.caller
 	r.caller.ClientID = r.clientID

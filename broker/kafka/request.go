@@ -41,6 +41,8 @@ type request struct {
 	answer answer
 	// sent is closed when the response was sent. It is nil unless the API is serial (see [entry]).
 	sent chan struct{}
+	// enclose is set if the request arrived in an envelope. It answers the envelope.
+	enclose func(build func() kmsg.Response)
 	// parked is the request's entry in the purgatory, or nil. It is removed from there if the connection ends.
 	parked atomic.Pointer[waiter]
 }
@@ -71,6 +73,10 @@ func (r *request) reply(resp kmsg.Response) {
 // replyBy answers the request with a response that is built later, when the earlier responses were sent. So a
 // connection has at most one large response in memory.
 func (r *request) replyBy(build func() kmsg.Response) {
+	if r.enclose != nil {
+		r.enclose(func() kmsg.Response { return r.addThrottleTime(r.guard.finish(build())) })
+		return
+	}
 	r.complete(answer{append: func(out *output) {
 		out.buf = appendResponse(out.buf, r.correlationID, r.addThrottleTime(r.guard.finish(build())))
 	}})

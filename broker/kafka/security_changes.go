@@ -33,7 +33,7 @@ func forwardSecurity[Q interface {
 	s.forward(r, configsWaitMillis, func(ctx context.Context) {
 		answer, err := send(ctx, r.caller, ask)
 		if err != nil {
-			err = forwardError(err)
+			err = s.forwardError(err)
 		} else if !ask.GetValidateOnly() && anyDone(answer.GetResults()) {
 			err = s.awaitEveryBroker(ctx, answer)
 		}

@@ -61,7 +61,7 @@ func NewServer(cfg Config, backend Backend, clock env.Clock, log *slog.Logger, m
 		clock:    clock,
 		ticks:    newTicks(clock),
 		log:      log,
-		table:    newTable(),
+		table:    tableFor(backend.Controller),
 		frames:   newFrameBudget(cfg.BufferedBytesMax, cfg.LargeBufferedBytesMax, clock),
 		decoded:  newByteBudget(cfg.DecodedBytesMax, clock),
 		draining: make(chan struct{}),

@@ -5,8 +5,8 @@ import (
 )
 
 // handler processes a request. It runs on the goroutine that reads the connection, so it must not block. There are
-// three exceptions: a login blocks, forward blocks while too many forwarded requests are in progress, and a Produce request
-// blocks while the transaction coordinator verifies its transaction. The handler must
+// four exceptions: a login blocks, forward blocks while too many forwarded requests are in progress, a Produce request
+// blocks while the transaction coordinator verifies its transaction, and an [API] of a controller blocks. The handler must
 // ensure that the request is answered exactly once.
 type handler func(*Server, *request)
 
@@ -25,6 +25,8 @@ type entry struct {
 	serial bool
 	// forwarded is set if the listener forwards requests to the active controller.
 	forwarded bool
+	// ofBrokers is set if only brokers use the API. Its requests have no quotas.
+	ofBrokers bool
 	// parks is set if the response can take minutes, because it depends on other clients.
 	parks  bool
 	handle handler
@@ -100,6 +102,8 @@ func newTable() table {
 		{key: int16(kmsg.ConsumerGroupDescribe), min: 0, max: 1, advertisedMin: 0, serial: true, handle: (*Server).coordinate},
 		{key: int16(kmsg.ListConfigResources), min: 0, max: 1, advertisedMin: 0, serial: true, handle: (*Server).listConfigResources},
 		{key: int16(kmsg.DescribeTopicPartitions), min: 0, max: 0, advertisedMin: 0, serial: true, handle: (*Server).describeTopicPartitions},
+		{key: int16(kmsg.AddRaftVoter), min: 0, max: 1, advertisedMin: 0, forwarded: true, serial: true, handle: (*Server).addRaftVoter},
+		{key: int16(kmsg.RemoveRaftVoter), min: 0, max: 0, advertisedMin: 0, forwarded: true, serial: true, handle: (*Server).removeRaftVoter},
 	}}
 	for i := range t.entries {
 		e := &t.entries[i]

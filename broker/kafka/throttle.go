@@ -77,7 +77,9 @@ func (r *request) use(kind quota.Kind, amount int) (exceeded bool) {
 	if millis := int32((delay + time.Millisecond - 1) / time.Millisecond); millis > r.throttleMillis {
 		r.metrics.throttled.WithLabelValues(kind.String()).Add(float64(millis-r.throttleMillis) / 1000)
 		r.throttleMillis = millis
-		r.conn.throttledUntil.Store(r.conn.s.ticks.now() + int64(delay))
+		if r.enclose == nil { // otherwise the connection belongs to a broker, which delays its client
+			r.conn.throttledUntil.Store(r.conn.s.ticks.now() + int64(delay))
+		}
 	}
 	return delay > 0
 }

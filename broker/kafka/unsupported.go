@@ -30,7 +30,7 @@ func apiName(key int16) string {
 // refuseUnsupported answers a request of an API that is not served with UNSUPPORTED_VERSION. It closes the connection
 // only if the response of the API has no field for an error.
 func (s *Server) refuseUnsupported(r *request) {
-	s.warnOf(r, "this broker does not serve the API")
+	s.warnOf(r, "this node does not serve the API")
 	if resp, ok := errorResponse(r.body, kerr.UnsupportedVersion.Code); ok {
 		r.reply(resp)
 		return

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/quorate/quorate/fsm/image"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -25,20 +26,13 @@ func (s *Server) updateFeatures(r *request) {
 	ask := &controllerpb.UpdateFeaturesRequest{
 		ValidateOnly: r.version >= 1 && req.ValidateOnly, RequestId: newRequestID(s.backend.Metadata.BrokerID()),
 	}
-	im := s.backend.Metadata.Image()
-	for _, u := range req.FeatureUpdates {
-		kind := controllerpb.FeatureUpdateType(u.UpgradeType)
-		if r.version == 0 {
-			kind = controllerpb.FeatureUpdateType_FEATURE_UPDATE_TYPE_UPGRADE
-			if u.AllowDowngrade && int32(u.MaxVersionLevel) < im.Feature(u.Feature) {
-				kind = controllerpb.FeatureUpdateType_FEATURE_UPDATE_TYPE_UNSAFE_DOWNGRADE
-			}
-		}
-		ask.Updates = append(ask.Updates, &controllerpb.FeatureUpdate{Name: u.Feature, Level: int32(u.MaxVersionLevel), Type: kind})
-	}
+	var failure error
+	ask.Updates, failure = featureUpdates(s.backend.Metadata.Image(), req)
 	s.forward(r, req.TimeoutMillis, func(ctx context.Context) {
-		answer, err := s.backend.Admin.UpdateFeatures(ctx, r.caller, ask)
-		failure := s.awaitChange(ctx, answer, err, ask.ValidateOnly, true)
+		if failure == nil && (len(ask.Updates) > 0 || len(req.FeatureUpdates) == 0) {
+			answer, err := s.backend.Admin.UpdateFeatures(ctx, r.caller, ask)
+			failure = s.awaitChange(ctx, answer, err, ask.ValidateOnly, true)
+		}
 		resp := response[*kmsg.UpdateFeaturesResponse](r)
 		resp.ErrorCode, resp.ErrorMessage = codeOf(failure), messageOf(failure)
 		resp.Results = []kmsg.UpdateFeaturesResponseResult{}
@@ -51,4 +45,25 @@ func (s *Server) updateFeatures(r *request) {
 		}
 		r.reply(resp)
 	})
+}
+
+// featureUpdates returns the updates of a request for the controller (see storedFeature).
+func featureUpdates(im *image.Image, req *kmsg.UpdateFeaturesRequest) (updates []*controllerpb.FeatureUpdate, err error) {
+	for _, u := range req.FeatureUpdates {
+		name, isSet, err := storedFeature(im, u.Feature, int32(u.MaxVersionLevel))
+		if err != nil {
+			return nil, err
+		}
+		kind := controllerpb.FeatureUpdateType(u.UpgradeType)
+		if req.Version == 0 {
+			kind = controllerpb.FeatureUpdateType_FEATURE_UPDATE_TYPE_UPGRADE
+			if u.AllowDowngrade && int32(u.MaxVersionLevel) < im.Feature(name) {
+				kind = controllerpb.FeatureUpdateType_FEATURE_UPDATE_TYPE_UNSAFE_DOWNGRADE
+			}
+		}
+		if !isSet {
+			updates = append(updates, &controllerpb.FeatureUpdate{Name: name, Level: int32(u.MaxVersionLevel), Type: kind})
+		}
+	}
+	return updates, nil
 }

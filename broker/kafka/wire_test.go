@@ -71,6 +71,8 @@ func TestApiVersionsAdvertisesTheTable(t *testing.T) {
 		69:0-1
 		74:0-1
 		75:0-0
+		80:0-1
+		81:0-0
 	`), " ")
 	for version := range int16(5) {
 		req := at(kmsg.NewPtrApiVersionsRequest(), version)

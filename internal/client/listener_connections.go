@@ -121,6 +121,17 @@ func (c *countedConn) Read(p []byte) (int, error) {
 // NetConn returns the wrapped connection, for [certs.PeerOf].
 func (c *countedConn) NetConn() net.Conn { return c.Conn }
 
+// Uncount removes a connection from the counts and limits of [Connections], because another server takes it over. It
+// returns the connection that this server must use.
+func Uncount(conn net.Conn) net.Conn {
+	c, ok := conn.(*countedConn)
+	if !ok {
+		return conn
+	}
+	c.closed.Do(c.release)
+	return c.Conn
+}
+
 func (c *countedConn) release() {
 	c.counts.open.Add(-1)
 	c.counts.users.Add(-c.users)

@@ -55,6 +55,9 @@ func (c *Config) needsAuthorization() string {
 			return "listener " + l.Name + " authenticates its clients"
 		}
 	}
+	if c.controllerUsesSASL() {
+		return "the GRPC listener uses SASL"
+	}
 	if c.Values().Bool("http.authentication") {
 		return "http.authentication is true"
 	}

@@ -65,6 +65,9 @@ func (c *Config) registeredListeners() []image.Listener {
 // checkClientListeners returns an error if a client listener would be less secure than its settings suggest.
 func (c *Config) checkClientListeners() error {
 	listeners := c.clientListeners()
+	if l, ok := c.Listener(GRPCListener); ok && c.controllerUsesSASL() {
+		listeners = append(listeners, l)
+	}
 	anySASL := slices.ContainsFunc(listeners, func(l image.Listener) bool { return c.usesSASL(l.Name) })
 	for _, l := range listeners {
 		cfg := c.sasl(l.Name)
@@ -123,13 +126,18 @@ func (o RunOptions) brokerListeners() (out []broker.ClientListener, err error) {
 			}
 		}
 		if c.usesSASL(l.Name) {
-			listener.SASL = c.sasl(l.Name)
-		}
-		if c.exposesLogins(l) {
-			o.Logger.Warn("the listener has no TLS: an attacker on the network can guess passwords offline and take over connections",
-				"listener", l.Name, "action", "set "+l.Name+":SASL_SSL in listener.security.protocol.map")
+			listener.SASL = o.saslOf(l.Name)
 		}
 		out = append(out, listener)
 	}
 	return out, nil
+}
+
+// saslOf returns the SASL settings of a listener that uses SASL. It logs a warning if other machines can read the logins.
+func (o RunOptions) saslOf(listener string) *sasl.Config {
+	if l, _ := o.Config.Listener(listener); o.Config.exposesLogins(l) {
+		o.Logger.Warn("the listener has no TLS: an attacker on the network can guess passwords offline and take over connections",
+			"listener", l.Name, "action", "set "+l.Name+":SASL_SSL in listener.security.protocol.map")
+	}
+	return o.Config.sasl(listener)
 }

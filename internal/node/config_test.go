@@ -201,7 +201,7 @@ func TestStockKafkaFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(warnings) != 9 || warnings[2] != "num.io.threads has no effect: the number of threads adapts to the load" {
+	if len(warnings) != 8 || warnings[1] != "num.io.threads has no effect: the number of threads adapts to the load" {
 		t.Errorf("%d warnings:\n%s", len(warnings), strings.Join(warnings, "\n"))
 	}
 	want := []image.Listener{

@@ -25,6 +25,8 @@ type descriptors struct {
 	limit int
 	// kafka and grpc limit the open connections of the KAFKA and GRPC listeners. RAFT and HTTP have fixed limits.
 	kafka, grpc int
+	// controllerKafka limits the connections to a controller's GRPC listener that use Kafka's protocol.
+	controllerKafka int
 	// logFiles limits the files that the partition logs keep open for later use.
 	logFiles int
 }
@@ -48,6 +50,9 @@ func divideDescriptors(limit int, c *Config) (descriptors, error) {
 		d.kafka, d.grpc = min(rest/2, defaults.Kafka.ConnectionsMax), min(rest/8, client.ConnectionsMax)
 		d.kafka = min(d.kafka, int(c.Values().Int("max.connections")))
 		d.logFiles = min(rest/4, defaults.Logs.OpenFilesMax)
+	}
+	if c.Has(Controller) {
+		d.controllerKafka = min((rest-d.kafka-d.grpc-d.logFiles)/3, client.ConnectionsMax, int(c.Values().Int("max.connections")))
 	}
 	return d, nil
 }

@@ -15,11 +15,11 @@ func TestDescriptorLimits(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			taken := d.kafka + d.grpc + d.logFiles + httpConnectionsMax
+			taken := d.kafka + d.controllerKafka + d.grpc + d.logFiles + httpConnectionsMax
 			if c.Has(Controller) {
 				taken += raftnode.ConnectionsMax
 			}
-			if reserve := limit - taken; reserve < limit/32 || d.grpc < 1 || c.Has(Broker) && (d.kafka < 1 || d.logFiles < 1) {
+			if reserve := limit - taken; reserve < limit/32 || d.grpc < 1 || c.Has(Controller) && d.controllerKafka < 1 || c.Has(Broker) && (d.kafka < 1 || d.logFiles < 1) {
 				t.Errorf("%v, limit %d: %+v leaves %d", roles, limit, d, reserve)
 			}
 		}

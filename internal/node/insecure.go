@@ -41,7 +41,7 @@ func (c *Config) checkExposure() (listeners []*controllerpb.ListenerStatus, err 
 		protocol, remedy := c.protection(l.Name)
 		insecure := remedy != "" && !isLoopback(l.Host)
 		listeners = append(listeners, &controllerpb.ListenerStatus{Name: l.Name, SecurityProtocol: protocol, Insecure: insecure})
-		if insecure && !slices.ContainsFunc(accepted, func(name string) bool { return name == l.Name || kafkaNames[name] == l.Name }) {
+		if insecure && !slices.ContainsFunc(accepted, func(name string) bool { return name == l.Name || c.aliases()[name] == l.Name }) {
 			refused = append(refused, l.Name+"://"+Address(l))
 			if !slices.Contains(remedies, remedy) {
 				remedies = append(remedies, remedy)

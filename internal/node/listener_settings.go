@@ -16,7 +16,7 @@ func (c *Config) ListenerValues(listener string) *settings.Values {
 
 // ofListener returns the value of listener.name.NAME.KEY. ok is false if it is not set.
 func (c *Config) ofListener(listener, key string) (value string, ok bool) {
-	for _, name := range listenerKeys(listener, key) {
+	for _, name := range c.listenerKeys(listener, key) {
 		if value, ok := c.Static(name); ok {
 			return value, true
 		}
@@ -25,10 +25,11 @@ func (c *Config) ofListener(listener, key string) (value string, ok bool) {
 }
 
 // listenerKeys returns the names that set a key for one listener, in order of precedence.
-func listenerKeys(listener, key string) []string {
+func (c *Config) listenerKeys(listener, key string) []string {
 	names := []string{settings.ForListener(listener, key)}
-	for kafka, own := range kafkaNames {
-		if own == listener {
+	aliases := c.aliases()
+	for _, kafka := range slices.Sorted(maps.Keys(aliases)) {
+		if aliases[kafka] == listener {
 			names = append(names, settings.ForListener(kafka, key))
 		}
 	}
@@ -56,7 +57,7 @@ func (c *Config) checkListenerSettings() error {
 	}
 	for _, s := range c.listenerSettings() {
 		listener, key, _ := settings.CutListener(s.Name)
-		if !slices.ContainsFunc(known, func(name string) bool { return slices.Contains(listenerKeys(name, key), s.Name) }) {
+		if !slices.ContainsFunc(known, func(name string) bool { return slices.Contains(c.listenerKeys(name, key), s.Name) }) {
 			return fmt.Errorf("%s: listener %s is neither in listeners nor in listener.security.protocol.map; correct the name", s.Name, listener)
 		}
 	}

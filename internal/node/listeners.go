@@ -46,7 +46,7 @@ func (c *Config) parseListeners(v string, anyHost bool) ([]image.Listener, error
 		if err != nil {
 			return nil, err
 		}
-		if own, ok := kafkaNames[name]; ok {
+		if own, ok := c.aliases()[name]; ok {
 			name, c.kafkaNames = own, true
 		}
 		if _, twice := find(out, name); twice {
@@ -89,7 +89,7 @@ func setProtocols(c *Config, v string) error {
 		if err != nil {
 			return err
 		}
-		if own, ok := kafkaNames[name]; ok {
+		if own, ok := c.aliases()[name]; ok {
 			name = own
 		}
 		if name == HTTPListener && protocol != plaintext {

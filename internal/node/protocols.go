@@ -37,7 +37,11 @@ func (n *exclusiveNetwork) Listen(ctx context.Context, address string) (net.List
 	}
 	for _, own := range n.config.Listeners {
 		if Address(own) == address && !image.IsClientListener(own.Name) && !n.config.acceptsTLS(own.Name) {
-			return protocol.Only(protocol.Protocol(own.Name), l, func(peer net.Addr, speaks protocol.Protocol) { n.warn(own.Name, peer, speaks) }), nil
+			var also []protocol.Protocol
+			if own.Name == GRPCListener && n.config.Has(Controller) {
+				also = append(also, protocol.Kafka)
+			}
+			return protocol.Only(protocol.Protocol(own.Name), l, func(peer net.Addr, speaks protocol.Protocol) { n.warn(own.Name, peer, speaks) }, also...), nil
 		}
 	}
 	return l, nil

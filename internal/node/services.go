@@ -18,12 +18,10 @@ func (o RunOptions) services(id Identity) ([]service, error) {
 	var b *broker.Broker
 	if o.Config.Has(Broker) {
 		cfg := o.Config.broker(id, directory)
-		cfg.Kafka.LogLevel = o.LogLevel
+		cfg.Kafka = o.kafkaConfig(o.files.kafka)
 		cfg.Authorizer, cfg.Audit, cfg.Protection, cfg.Panics = o.authorizer, o.audit, o.listeners, o.Panics
 		cfg.TLS = o.certificates.nodes
 		cfg.Attached = o.Config.Has(Controller)
-		cfg.Kafka.ConnectionsMax = o.files.kafka
-		cfg.Kafka.ConnectionsPerAddressMax = min(o.files.kafka, int(o.Config.Values().Int("max.connections.per.ip")))
 		cfg.GRPCConnectionsMax, cfg.Logs.OpenFilesMax = o.files.grpc, o.files.logFiles
 		var err error
 		if cfg.ClientListeners, err = o.brokerListeners(); err != nil {
@@ -49,7 +47,7 @@ func (o RunOptions) services(id Identity) ([]service, error) {
 		if b != nil { // both roles share one GRPC server
 			n.Attach(quorum.Attachment{Register: b.RegisterServices, Wait: b.WaitMetadata, Status: b.AddStatus})
 		}
-		out = append(out, n)
+		out = append(out, o.withKafka(n, id))
 	}
 	return out, nil
 }
@@ -71,7 +69,7 @@ func (c *Config) controller(id Identity) quorum.Config {
 	return quorum.Config{
 		ClusterID: id.ClusterID, NodeID: id.NodeID, DirectoryID: id.DirectoryID, DataDir: c.DataDir,
 		GRPCAddress: Address(grpc), RaftAddress: Address(raft), RaftAdvertised: Address(raftAdvertised),
-		Listeners: listenersProto(c.AdvertisedListeners), Bootstrap: c.bootstrap(),
+		Listeners: listenersProto(c.controllerListeners()), Bootstrap: c.bootstrap(),
 		ElectionTimeout: v.Duration("controller.quorum.election.timeout.ms"), HeartbeatInterval: heartbeat, SessionTimeout: session,
 		SnapshotEntries: uint64(v.Int("metadata.log.snapshot.entries")), SnapshotBytes: v.Int("metadata.log.snapshot.bytes"),
 		TrailingEntries:       uint64(v.Int("metadata.log.trailing.entries")),
@@ -146,13 +144,7 @@ func (c *Config) broker(id Identity, directory image.UUID) broker.Config {
 	cfg.Logs.CleanerInterval, cfg.Logs.CleanerKeyBytesMax = v.Duration("log.cleaner.backoff.ms"), v.Int("log.cleaner.dedupe.buffer.size")
 	cfg.Logs.CleanerBytesPerSecondMax = v.Float("log.cleaner.io.max.bytes.per.second")
 	cfg.Logs.ScrubInterval, cfg.Logs.ScrubBytesPerSecondMax = v.Duration("log.scrub.interval.ms"), v.Int("log.scrub.io.max.bytes.per.second")
-	cfg.Kafka.RequestBytesMax = int(v.Int("socket.request.max.bytes"))
-	cfg.Kafka.ControlBytesMax = min(cfg.Kafka.ControlBytesMax, cfg.Kafka.RequestBytesMax)
-	cfg.Kafka.LargeBufferedBytesMax = max(cfg.Kafka.LargeBufferedBytesMax, int64(cfg.Kafka.RequestBytesMax))
-	cfg.Kafka.FetchingBytesMax = v.Int("fetch.memory.max.bytes")
-	cfg.Kafka.FetchBytesMax = int(min(int64(cfg.Kafka.FetchBytesMax), cfg.Kafka.FetchingBytesMax))
-	cfg.Kafka.Listeners = c.AdvertisedListeners
-	cfg.Kafka.IdleMax = v.Duration("connections.max.idle.ms")
+	cfg.Kafka = c.kafka()
 	cfg.OffsetsCommitTimeout = v.Duration("offsets.commit.timeout.ms")
 	cfg.CoordinatorBytesMax = v.Int("coordinator.memory.max.bytes")
 	cfg.Transactions = transaction.Config{TimeoutMax: v.Duration("transaction.max.timeout.ms"), Expiration: v.Duration("transactional.id.expiration.ms")}

@@ -71,7 +71,7 @@ func (c *Config) checkNodeProtocol() error {
 	protocol := c.nodeProtocol()
 	for _, other := range [][2]string{
 		{"security.inter.broker.protocol", c.Values().Text("security.inter.broker.protocol")},
-		{"GRPC in listener.security.protocol.map", c.Protocols[GRPCListener]},
+		{"GRPC in listener.security.protocol.map", strings.TrimPrefix(c.Protocols[GRPCListener], "SASL_")},
 		{"RAFT in listener.security.protocol.map", c.Protocols[RaftListener]},
 	} {
 		if other[1] != "" && other[1] != protocol {
@@ -116,6 +116,7 @@ func (c *Config) tlsConfig(listener, clusterID string) (cfg certs.Config, err er
 	}
 	if listener == GRPCListener {
 		cfg.Protocols = []string{"h2"} // other gRPC clients require it
+		cfg.KafkaLogin = c.controllerUsesSASL()
 	}
 	if listener == GRPCListener || listener == RaftListener {
 		cfg.Node = security.Node{ID: int32(c.NodeID), Controller: c.Has(Controller), Broker: c.Has(Broker) && listener == GRPCListener}

@@ -39,6 +39,9 @@ func (c *Config) validateListeners() error {
 	if c.kafkaNames {
 		c.addListeners()
 	}
+	if err := c.checkControllerListeners(); err != nil {
+		return err
+	}
 	if err := c.checkClientListeners(); err != nil {
 		return err
 	}

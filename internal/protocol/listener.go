@@ -3,18 +3,19 @@ package protocol
 import (
 	"io"
 	"net"
+	"slices"
 )
 
-// Only returns a listener for a server that uses the protocol p. If the first bytes of a connection belong to another
-// recognized protocol, the connection is closed and the server's Read returns io.EOF. Before the connection is closed,
+// Only returns a listener for a server that uses the protocols p and also. If the first bytes of a connection belong to
+// another recognized protocol, the connection is closed and the server's Read returns io.EOF. Before the connection is closed,
 // refused is called with the address and the protocol of the peer, on the goroutine that reads from the connection.
-func Only(p Protocol, l net.Listener, refused func(peer net.Addr, speaks Protocol)) net.Listener {
-	return &listener{Listener: l, only: p, refused: refused}
+func Only(p Protocol, l net.Listener, refused func(peer net.Addr, speaks Protocol), also ...Protocol) net.Listener {
+	return &listener{Listener: l, only: append(also, p), refused: refused}
 }
 
 type listener struct {
 	net.Listener
-	only    Protocol
+	only    []Protocol
 	refused func(net.Addr, Protocol)
 }
 
@@ -43,7 +44,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	if c.seen < len(c.first) {
 		return n, err
 	}
-	if speaks := Recognize(c.first); speaks != "" && speaks != c.l.only {
+	if speaks := Recognize(c.first); speaks != "" && !slices.Contains(c.l.only, speaks) {
 		c.l.refused(c.RemoteAddr(), speaks)
 		c.Close()
 		return 0, io.EOF

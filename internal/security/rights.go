@@ -15,6 +15,8 @@ type Rights struct {
 	Controllers, Brokers bool
 	// Forwarded is set if a broker may send the request on behalf of a client. The client needs the rights of a user.
 	Forwarded bool
+	// OnlySuperBrokers restricts Forwarded: a broker with a certificate must also be a super user.
+	OnlySuperBrokers bool
 	// Administrative is set if the audit log also records the request when it is allowed.
 	Administrative bool
 	// Lasting is set for a stream without an end. Its rights are checked again for each message that is sent.

@@ -40,11 +40,11 @@ var grpcRights = map[string]Rights{
 	controllerpb.OperatorApi_AlterUserScramCredentials_FullMethodName:   forwarded(Rights{Cluster: cluster(acl.Alter)}),
 	controllerpb.OperatorApi_AlterClientQuotas_FullMethodName:           forwarded(Rights{Cluster: cluster(acl.AlterConfigs)}),
 
-	// These cannot be forwarded, so the key of a broker is not enough to change the quorum.
+	// The key of an ordinary broker is not enough to change the quorum.
+	controllerpb.OperatorApi_AddController_FullMethodName:      forwarded(Rights{Cluster: cluster(acl.Alter), OnlySuperBrokers: true}),
+	controllerpb.OperatorApi_RemoveController_FullMethodName:   forwarded(Rights{Cluster: cluster(acl.Alter), OnlySuperBrokers: true}),
 	controllerpb.OperatorApi_ConfirmLineage_FullMethodName:     {Administrative: true, Cluster: cluster(acl.Alter)},
 	controllerpb.OperatorApi_ConfirmLosses_FullMethodName:      {Administrative: true, Cluster: cluster(acl.Alter)},
-	controllerpb.OperatorApi_AddController_FullMethodName:      {Administrative: true, Cluster: cluster(acl.Alter)},
-	controllerpb.OperatorApi_RemoveController_FullMethodName:   {Administrative: true, Cluster: cluster(acl.Alter)},
 	controllerpb.OperatorApi_TransferLeadership_FullMethodName: {Administrative: true, Cluster: cluster(acl.Alter)},
 
 	// A check reads whole logs from the disk, so the right to describe them is not enough.

@@ -2,6 +2,9 @@ package security
 
 import "github.com/quorate/quorate/internal/security/acl"
 
+// FetchMetadata is the name of the row for a Fetch request to a controller, which reads the metadata log.
+const FetchMetadata = "Fetch of metadata"
+
 // kafkaRights contains the rows for Kafka APIs, by their names in package kmsg. The rights are the same as in Apache
 // Kafka. broker/kafka/authorize.go finds the resources in each request.
 var kafkaRights = map[string]Rights{
@@ -59,6 +62,8 @@ var kafkaRights = map[string]Rights{
 	"AlterPartitionAssignments":  {Cluster: cluster(acl.Alter)},
 	"UpdateFeatures":             {Cluster: cluster(acl.Alter)},
 	"UnregisterBroker":           {Cluster: cluster(acl.Alter)},
+	"AddRaftVoter":               {Cluster: cluster(acl.Alter)},
+	"RemoveRaftVoter":            {Cluster: cluster(acl.Alter)},
 	"ListPartitionReassignments": {Cluster: cluster(acl.Describe)},
 	"DescribeQuorum":             {Cluster: cluster(acl.Describe)},
 	"DescribeLogDirs":            {Cluster: cluster(acl.Describe)},
@@ -71,4 +76,14 @@ var kafkaRights = map[string]Rights{
 	"AlterUserSCRAMCredentials":    {Cluster: cluster(acl.Alter)},
 	"DescribeClientQuotas":         {Cluster: cluster(acl.DescribeConfigs)},
 	"AlterClientQuotas":            {Cluster: cluster(acl.AlterConfigs)},
+
+	// Requests of Kafka's brokers to controllers. The metadata log contains the SCRAM keys, and an envelope can name any user.
+	FetchMetadata:          {Cluster: cluster(acl.ClusterAction)},
+	"FetchSnapshot":        {Cluster: cluster(acl.ClusterAction)},
+	"BrokerRegistration":   {Cluster: cluster(acl.ClusterAction)},
+	"BrokerHeartbeat":      {Cluster: cluster(acl.ClusterAction)},
+	"AlterPartition":       {Cluster: cluster(acl.ClusterAction)},
+	"AllocateProducerIDs":  {Cluster: cluster(acl.ClusterAction)},
+	"AssignReplicasToDirs": {Cluster: cluster(acl.ClusterAction)},
+	"Envelope":             {Cluster: cluster(acl.ClusterAction)},
 }

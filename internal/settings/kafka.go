@@ -42,7 +42,7 @@ var KafkaKeys = []struct {
 		metadata.log.dir metadata.log.max.snapshot.interval.ms metadata.log.segment.`},
 	{NoEffect, "metrics are served by the HTTP listener", `auto.include.jmx.reporter kafka.metrics. metric.reporters metrics. telemetry.`},
 	{NoEffect, "one partition is compacted at a time, with buffers of a fixed size", `log.cleaner.`},
-	{NoEffect, "nodes connect to the GRPC and RAFT listeners of other nodes", `controller.listener.names inter.broker.listener.name`},
+	{NoEffect, "nodes connect to the GRPC and RAFT listeners of other nodes", `inter.broker.listener.name`},
 	{NoEffect, "nodes are identified by role and id, not by host", `ssl.endpoint.identification.algorithm`},
 	{NoEffect, "all listeners open at the same time", `early.start.listeners`},
 	{NoEffect, "consumers read from leaders", `replica.selector.class`},

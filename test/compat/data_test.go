@@ -157,12 +157,12 @@ func checkData(t *testing.T, a chaos.Access, m manifest) {
 		checkTransactions(ctx, t, a)
 	}
 
-	if level := metadataVersion(ctx, t, admin); level != m.MetadataVersion {
+	if level := metadataVersion(ctx, t, a); level != m.MetadataVersion {
 		t.Errorf("metadata.version is %d without a command, want %d", level, m.MetadataVersion)
 	}
 	finalize(ctx, t, a)
 	time.Sleep(time.Minute) // for the work that the new level starts in the background
-	if level := metadataVersion(ctx, t, admin); level != image.MetadataVersion {
+	if level := metadataVersion(ctx, t, a); level != image.MetadataVersion {
 		t.Errorf("metadata.version is %d after its upgrade, want %d", level, image.MetadataVersion)
 	}
 	must(t, a.CheckReplicas(ctx, orders, acks, nil, 1, 2, 3))
@@ -178,18 +178,19 @@ func finalize(ctx context.Context, t *testing.T, a chaos.Access) {
 	must(t, err)
 }
 
-func metadataVersion(ctx context.Context, t *testing.T, admin *kadm.Client) int16 {
+func metadataVersion(ctx context.Context, t *testing.T, a chaos.Access) int16 {
 	t.Helper()
-	brokers, err := admin.ApiVersions(ctx)
+	c, err := client.New(client.Config{Network: a.Network, Controllers: a.Controllers})
 	must(t, err)
-	first := brokers[1]
-	must(t, first.Err)
-	for _, f := range first.Raw().FinalizedFeatures {
-		if f.Name == image.FeatureMetadataVersion {
-			return f.MaxVersionLevel
+	defer c.Close()
+	features, err := controllerpb.NewReaderApiClient(c).DescribeFeatures(ctx, &controllerpb.DescribeFeaturesRequest{})
+	must(t, err)
+	for _, f := range features.GetFeatures() {
+		if f.GetName() == image.FeatureMetadataVersion {
+			return int16(f.GetFinalizedLevel())
 		}
 	}
-	t.Fatal("broker 1 reports no metadata.version")
+	t.Fatal("the cluster reports no metadata.version")
 	return 0
 }
 

@@ -45,6 +45,8 @@ type Config struct {
 	Node security.Node
 	// ClientAuth applies to incoming connections. Empty means AuthRequired.
 	ClientAuth ClientAuth
+	// KafkaLogin lifts AuthRequired for clients that use Kafka's protocol, because they log in with SASL.
+	KafkaLogin bool
 	// AcceptPlain and DialPlain permit connections without TLS, while a running cluster changes to TLS.
 	AcceptPlain, DialPlain bool
 

@@ -22,13 +22,27 @@ type Peer struct {
 // PeerOf returns the peer of a connection of a [Store]. A connection that wraps such a connection must return it from a
 // method NetConn. The peer of any other connection is anonymous.
 func PeerOf(c net.Conn) Peer {
-	switch c := c.(type) {
-	case *conn:
+	if c := unwrap(c); c != nil {
 		return c.peer
-	case interface{ NetConn() net.Conn }:
-		return PeerOf(c.NetConn())
 	}
 	return Peer{Principal: security.Anonymous}
+}
+
+// HasChosenProtocol reports whether the client of a connection has chosen one of [Config].Protocols in its handshake.
+func HasChosenProtocol(c net.Conn) bool {
+	secured := unwrap(c)
+	return secured != nil && secured.ConnectionState().NegotiatedProtocol != ""
+}
+
+// unwrap returns the TLS connection of a store that c is or wraps, or nil.
+func unwrap(c net.Conn) *conn {
+	switch c := c.(type) {
+	case *conn:
+		return c
+	case interface{ NetConn() net.Conn }:
+		return unwrap(c.NetConn())
+	}
+	return nil
 }
 
 // conn is a TLS connection of a store.
@@ -40,10 +54,20 @@ type conn struct {
 	peer   Peer
 	chain  []*x509.Certificate // sent by the peer
 	usage  x509.ExtKeyUsage    // the usage that chain must permit
+	first  []byte              // bytes that were already read; Read returns them again
 
 	// verifiedBy and validUntil describe the last verification. After the handshake, Store.reloading protects them.
 	verifiedBy *trust
 	validUntil time.Time
+}
+
+func (c *conn) Read(p []byte) (int, error) {
+	if len(c.first) == 0 {
+		return c.Conn.Read(p)
+	}
+	n := copy(p, c.first)
+	c.first = c.first[n:]
+	return n, nil
 }
 
 func (c *conn) verify(t *trust, now time.Time) (err error) {

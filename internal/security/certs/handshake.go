@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/protocol"
 	"github.com/quorate/quorate/internal/security"
 )
 
@@ -63,8 +64,11 @@ func (s *Store) accept(ctx context.Context, raw net.Conn, onHello func()) (net.C
 		limits := &handshakeLimits{readThrottle: s.newReadThrottle(ctx, raw)}
 		incoming.handshake = limits
 		defer func() { limits.releasePermit(); incoming.handshake = nil }()
-		config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			onHello()
+			if s.cfg.KafkaLogin && len(hello.SupportedProtos) == 0 {
+				config.ClientAuth = tls.RequestClientCert
+			}
 			limits.hasHello = true
 			return nil, limits.acquirePermit()
 		}
@@ -80,14 +84,32 @@ func (s *Store) accept(ctx context.Context, raw net.Conn, onHello func()) (net.C
 			}
 			return c.identify(state.PeerCertificates)
 		}
-		return c.handshake(tls.Server(incoming, config))
+		secured, err := c.handshake(tls.Server(incoming, config))
+		if err == nil && s.cfg.KafkaLogin && len(c.chain) == 0 {
+			err = c.requireKafka()
+		}
+		return secured, err
 	})
+}
+
+// requireKafka waits for the first bytes of a client without a certificate. It returns an error unless they begin a Kafka
+// request. This is part of the handshake, so the same limits apply.
+func (c *conn) requireKafka() error {
+	var first [4]byte
+	if _, err := io.ReadFull(c.Conn, first[:]); err != nil {
+		return io.EOF
+	}
+	if protocol.Recognize(first) != protocol.Kafka {
+		return errors.New("the client has sent no certificate, but only Kafka's protocol has another login: set --tls-cert")
+	}
+	c.first = first[:]
+	return nil
 }
 
 func (s *Store) adviceForPlainText() string {
 	switch {
 	case isNode(s.cfg.Node):
-		return "set ssl.keystore.location and node.security.protocol on nodes, and --tls-ca, --tls-cert and --tls-key on commands"
+		return "set ssl.keystore.location and node.security.protocol on nodes, --tls-ca, --tls-cert and --tls-key on commands, and security.protocol on Kafka's tools"
 	case s.cfg.Listener == "HTTP":
 		return "use https, or change http.security.protocol"
 	}

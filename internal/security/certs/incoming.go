@@ -38,14 +38,14 @@ type incomingConn struct {
 // clients that authenticate after the handshake. ctx ends the delays. Neither function may be called during a read
 // of c. They do nothing for a connection without TLS.
 func BeginLogin(ctx context.Context, c net.Conn) {
-	if c, ok := c.(*conn); ok {
+	if c := unwrap(c); c != nil {
 		c.NetConn().(*incomingConn).login = c.store.newReadThrottle(ctx, c)
 	}
 }
 
 // EndLogin removes the limit of [BeginLogin].
 func EndLogin(c net.Conn) {
-	if c, ok := c.(*conn); ok {
+	if c := unwrap(c); c != nil {
 		c.NetConn().(*incomingConn).login = nil
 	}
 }

@@ -20,7 +20,7 @@ const (
 	requestIDMax = 256
 )
 
-// plainPeer is the identity of every peer without TLS.
+// plainPeer is the identity of every peer without TLS, and of calls in the same process.
 var plainPeer = security.Node{ID: -1, Controller: true, Broker: true}
 
 // call is one call of a gRPC method.
@@ -47,7 +47,7 @@ func (g Gate) admit(ctx context.Context, method string) (*call, error) {
 	switch {
 	case !hasRow:
 		return nil, c.refuse(notAuthorized, "method %s has no row in the table of rights", method)
-	case !from.tls && !g.TLS.AcceptsPlain():
+	case !from.tls && !from.local && !g.TLS.AcceptsPlain():
 		return nil, c.refuse(notAuthorized, "this listener requires TLS")
 	case !from.tls:
 		c.caller.Node = plainPeer
@@ -61,6 +61,9 @@ func (g Gate) admit(ctx context.Context, method string) (*call, error) {
 		return nil, c.refuse(invalidRequest, "the forwarded client is invalid: %v", err)
 	case !rights.Forwarded:
 		return nil, c.refuse(notAuthorized, "a broker may not send this request on behalf of a client")
+	case rights.OnlySuperBrokers && from.tls && !g.Authorizer.IsSuperUser(c.caller.Principal):
+		return nil, c.refuse(notAuthorized, "a broker may forward a change of the quorum only if it is a super user: send the request to a controller "+
+			"(--bootstrap-controller), or add %s to super.users", c.caller.Principal)
 	default:
 		c.caller = forwarded
 	}

@@ -125,6 +125,7 @@ type identifier struct {
 type identity struct {
 	caller security.Caller
 	tls    bool
+	local  bool // see Local
 }
 
 func (identity) AuthType() string { return "quorate" }
@@ -132,7 +133,7 @@ func (identity) AuthType() string { return "quorate" }
 func (identifier) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	peer := certs.PeerOf(conn)
 	caller := security.Caller{Principal: peer.Principal, Node: peer.Node, Address: security.AddressOf(conn.RemoteAddr()), Listener: listenerName}
-	return conn, identity{caller, peer.TLS}, nil
+	return conn, identity{caller: caller, tls: peer.TLS}, nil
 }
 
 func (i identifier) Clone() credentials.TransportCredentials { return i }

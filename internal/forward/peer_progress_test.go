@@ -1,4 +1,4 @@
-package broker
+package forward
 
 import (
 	"context"
@@ -32,9 +32,9 @@ func TestRequestsShareTheProgressOfABroker(t *testing.T) {
 	const requests = 50
 	peer := &waitingPeer{requested: make(chan int64, 2*requests), answer: make(chan int64, 2*requests)}
 	im := metadatatest.NewWorld(t).Put(metadatatest.BrokerRecord(1, 0), metadatatest.BrokerRecord(2, 1))
-	ad := &admin{
-		id: 1, newest: func() *image.Image { return im },
-		connect: func(certs.Target, string) (grpc.ClientConnInterface, error) { return peer, nil },
+	ad := &Admin{
+		ID: 1, Newest: func() *image.Image { return im },
+		Connect: func(certs.Target, string) (grpc.ClientConnInterface, error) { return peer, nil },
 	}
 	wait := func(offset image.MetadataOffset) {
 		if err := ad.WaitEveryBroker(t.Context(), offset, []image.BrokerID{2}); err != nil {

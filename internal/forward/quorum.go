@@ -1,4 +1,4 @@
-package broker
+package forward
 
 import (
 	"context"
@@ -18,16 +18,16 @@ const controllerStatusMax = time.Second
 
 // DescribeQuorum returns the members of the quorum and the brokers, each with its metadata offset. The members and the
 // offsets of the brokers come from the active controller. Every other controller is asked for its own offset.
-func (ad *admin) DescribeQuorum(ctx context.Context) (kafka.Quorum, error) {
-	status, err := ad.reader.NodeStatus(ctx, &controllerpb.NodeStatusRequest{})
+func (ad *Admin) DescribeQuorum(ctx context.Context) (kafka.Quorum, error) {
+	status, err := ad.Reader.NodeStatus(ctx, &controllerpb.NodeStatusRequest{})
 	if err != nil {
 		return kafka.Quorum{}, err
 	}
-	brokers, err := ad.reader.ListBrokers(ctx, &controllerpb.ListBrokersRequest{Options: &controllerpb.ReadOptions{Local: true}})
+	brokers, err := ad.Reader.ListBrokers(ctx, &controllerpb.ListBrokersRequest{Options: &controllerpb.ReadOptions{Local: true}})
 	if err != nil {
 		return kafka.Quorum{}, err
 	}
-	nowMs := ad.now().UnixMilli()
+	nowMs := ad.Now().UnixMilli()
 	members := status.GetMembers()
 	replicas := make([]kafka.QuorumReplica, len(members))
 	var g errgroup.Group
@@ -75,11 +75,11 @@ func quorumReplica(id int32, directory []byte) kafka.QuorumReplica {
 }
 
 // controllerOffset requests the metadata offset of one controller. It returns false if the controller does not answer.
-func (ad *admin) controllerOffset(ctx context.Context, address string) (image.MetadataOffset, bool) {
+func (ad *Admin) controllerOffset(ctx context.Context, address string) (image.MetadataOffset, bool) {
 	if address == "" {
 		return image.NoOffset, false
 	}
-	conn, err := ad.connect(certs.AnyController, address)
+	conn, err := ad.Connect(certs.AnyController, address)
 	if err != nil {
 		return image.NoOffset, false
 	}

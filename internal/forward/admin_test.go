@@ -1,4 +1,4 @@
-package broker
+package forward
 
 import (
 	"context"
@@ -30,7 +30,7 @@ func (c *recordingConn) NewStream(context.Context, *grpc.StreamDesc, string, ...
 // Every request of a client is forwarded to the controller with the principal of that client.
 func TestForwardedRequestsNameThePrincipal(t *testing.T) {
 	conn := &recordingConn{}
-	ad := &admin{operator: controllerpb.NewOperatorApiClient(conn)}
+	ad := &Admin{Operator: controllerpb.NewOperatorApiClient(conn)}
 	ctx, alice := t.Context(), security.Caller{Principal: "User:alice"}
 	calls := []func() error{
 		func() error { _, err := ad.CreateTopics(ctx, alice, nil); return err },
@@ -45,6 +45,8 @@ func TestForwardedRequestsNameThePrincipal(t *testing.T) {
 		func() error { _, err := ad.DeleteAcls(ctx, alice, nil); return err },
 		func() error { _, err := ad.AlterUserScramCredentials(ctx, alice, nil); return err },
 		func() error { _, err := ad.AlterClientQuotas(ctx, alice, nil); return err },
+		func() error { _, err := ad.AddController(ctx, alice, nil); return err },
+		func() error { _, err := ad.RemoveController(ctx, alice, nil); return err },
 	}
 	for i, call := range calls {
 		if err := call(); !errors.Is(err, errNoResponse) {

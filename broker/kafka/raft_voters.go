@@ -1,0 +1,73 @@
+package kafka
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/security"
+	controllerpb "github.com/quorate/quorate/proto/controller/v1"
+)
+
+// voterAdmin is an [Admin] that can also change the voters of the quorum.
+type voterAdmin interface {
+	AddController(ctx context.Context, c security.Caller, req *controllerpb.AddControllerRequest) (*controllerpb.AddControllerResponse, error)
+	RemoveController(ctx context.Context, c security.Caller, req *controllerpb.RemoveControllerRequest) (*controllerpb.RemoveControllerResponse, error)
+}
+
+// addRaftVoter makes a running controller a voter (KIP-853), as `quorate quorum add` does. Kafka's tool sends only the
+// address for Kafka's protocol, so the RAFT address comes from the controller's registration. The response is always
+// sent after the change is committed. Adding a voter again has no effect and succeeds.
+func (s *Server) addRaftVoter(r *request) {
+	req := r.body.(*kmsg.AddRaftVoterRequest)
+	s.changeVoters(r, req.ClusterID, req.TimeoutMillis, func(ctx context.Context, admin voterAdmin) error {
+		known, ok := s.backend.Metadata.Image().Controller(image.BrokerID(req.VoterID))
+		if !ok {
+			return refused(kerr.BrokerIDNotRegistered.Code, fmt.Sprintf("controller %d has not registered: format it with --no-initial-controllers, "+
+				"start it with the addresses of this quorum in controller.quorum.bootstrap.servers, and try again", req.VoterID))
+		}
+		_, err := admin.AddController(ctx, r.caller, &controllerpb.AddControllerRequest{
+			ControllerId: req.VoterID, DirectoryId: req.VoterDirectoryID[:], RaftAddress: known.Address("RAFT"), RequestId: newRequestID(s.backend.Metadata.BrokerID()),
+		})
+		return err
+	})
+}
+
+// removeRaftVoter removes a controller from the quorum permanently (KIP-853), as `quorate quorum remove` does. The
+// request has no timeout.
+func (s *Server) removeRaftVoter(r *request) {
+	req := r.body.(*kmsg.RemoveRaftVoterRequest)
+	s.changeVoters(r, req.ClusterID, configsWaitMillis, func(ctx context.Context, admin voterAdmin) error {
+		_, err := admin.RemoveController(ctx, r.caller, &controllerpb.RemoveControllerRequest{
+			ControllerId: req.VoterID, DirectoryId: req.VoterDirectoryID[:], RequestId: newRequestID(s.backend.Metadata.BrokerID()),
+		})
+		if codeOf(err) == kerr.InvalidVoterKey.Code { // Kafka identifies a voter by both ids
+			return refused(kerr.VoterNotFound.Code, *messageOf(err))
+		}
+		return err
+	})
+}
+
+// changeVoters runs a change of the quorum and answers the request. A request for another cluster causes
+// INCONSISTENT_CLUSTER_ID.
+func (s *Server) changeVoters(r *request, clusterID *string, timeoutMillis int32, change func(context.Context, voterAdmin) error) {
+	admin, ok := s.backend.Admin.(voterAdmin)
+	switch own := s.backend.Metadata.ClusterID(); {
+	case !ok:
+		s.refuseUnsupported(r)
+	case clusterID != nil && *clusterID != own:
+		r.reply(refusal(r.body, refused(kerr.InconsistentClusterID.Code, fmt.Sprintf(
+			"the request is for cluster %q, but this is cluster %s: check the address", controllerpb.Echo(*clusterID), own))))
+	default:
+		s.forward(r, timeoutMillis, func(ctx context.Context) {
+			err := change(ctx, admin)
+			if err != nil {
+				err = s.forwardError(err)
+			}
+			r.reply(refusal(r.body, err)) // the response has no other fields, also after success
+		})
+	}
+}

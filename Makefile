@@ -76,6 +76,7 @@ upgrade: ## upgrade a cluster of the previous release under load and faults, and
 
 rewrite: ## write the current results into the golden files; review them like code
 	go test $$(grep -rl --include='*_test.go' -e 'datadriven\.' -e 'golden\.' . | xargs -n1 dirname | sort -u) ./test/layering -rewrite
+	go -C .ci/tools test -count 1 ./compat -run TestExportedAPI -rewrite
 
 bench: ## run the benchmarks; prints medians of COUNT=7 runs
 	@.ci/bench $(COUNT)

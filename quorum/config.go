@@ -61,7 +61,7 @@ type Config struct {
 	// the default.
 	Bootstrap []string
 	// TLS is used for the GRPC listener and for outgoing gRPC connections. Nil means plain text. RaftTLS is used for Raft,
-	// and its default is TLS.
+	// and its default is TLS. Package quorum/security has the constructors for these and the next three fields.
 	TLS, RaftTLS *certs.Store
 
 	// Authorizer decides the rights of users. Nil means that no ACLs are enforced.

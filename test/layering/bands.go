@@ -71,6 +71,7 @@ var bands = []band{
 	{"broker/partition", 20, brokers},
 	{"internal/security", 13, both},
 	{"fsm/snapshot", 15, both},
+	{"quorum/security", 17, both},
 	{"internal/security/certs", 16, both},
 	{"internal/datadir", 12, both},
 	{"internal/protocol", 12, both},

@@ -100,8 +100,8 @@ func (c *Config) controller(id Identity) quorum.Config {
 	}
 }
 
-// orNone converts a configured 0 to -1. In the configuration, 0 means no history, no scrubs or no limit. In
-// [quorum.Config], -1 has this meaning, and 0 means the default.
+// orNone converts a configured 0 to -1. In the configuration, 0 means no history, no scrubs, no delay or no limit. In
+// a struct, a negative value has this meaning, and 0 means the default. Both conventions are released.
 func orNone[T ~int64](v T) T {
 	if v == 0 {
 		return -1
@@ -150,13 +150,10 @@ func (c *Config) broker(id Identity, directory image.UUID) broker.Config {
 	cfg.Transactions = transaction.Config{TimeoutMax: v.Duration("transaction.max.timeout.ms"), Expiration: v.Duration("transactional.id.expiration.ms")}
 	cfg.Groups = group.Config{
 		MinSessionTimeout: v.Duration("group.min.session.timeout.ms"), MaxSessionTimeout: v.Duration("group.max.session.timeout.ms"),
-		InitialRebalanceDelay: v.Duration("group.initial.rebalance.delay.ms"), MaxSize: int(v.Int("group.max.size")),
+		InitialRebalanceDelay: orNone(v.Duration("group.initial.rebalance.delay.ms")), MaxSize: int(v.Int("group.max.size")),
 		ConsumerSessionTimeout: v.Duration("consumer.session.timeout.ms"), ConsumerHeartbeatInterval: v.Duration("consumer.heartbeat.interval.ms"),
 		OffsetMetadataMax: int(v.Int("offset.metadata.max.bytes")),
 		OffsetsRetention:  v.Duration("offsets.retention.minutes"), OffsetsRetentionCheckInterval: v.Duration("offsets.retention.check.interval.ms"),
-	}
-	if cfg.Groups.InitialRebalanceDelay == 0 {
-		cfg.Groups.InitialRebalanceDelay = -1 // 0 means the default
 	}
 	cfg.Settings = c.Static
 	return cfg

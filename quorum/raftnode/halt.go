@@ -18,18 +18,18 @@ const (
 )
 
 // Halt ends the node's part in the quorum at once: it closes the listener and the connections, and fails all waits for
-// Raft. It does not wait for the disk, and Config.Fatal may call it. The caller must still call Close. Halt does nothing
-// before Open has started Raft.
+// Raft. It does not wait for the disk, and Config.Fatal may call it. The caller must still call Close.
 func (n *Node) Halt() {
-	if n.raft.Load() == nil {
-		return
+	if n.raft.Load() != nil {
+		n.stopRaft()
+		n.endFutures()
+		n.leadership.take(false)
 	}
-	n.stopRaft()
-	n.layer.stop()
-	_ = n.layer.closeListener() // Close returns the error
-	n.layer.sever()
-	n.endFutures()
-	n.leadership.take(false)
+	if n.listens.Load() {
+		n.layer.stop()
+		_ = n.layer.closeListener() // Close returns the error
+		n.layer.sever()
+	}
 }
 
 // haltingStable is the stable store that the raft library uses. The guard has reported each error of a write.

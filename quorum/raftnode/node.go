@@ -40,6 +40,7 @@ type Node struct {
 	stall stall
 
 	layer     *streamLayer
+	listens   atomic.Bool // layer is set, and its listener was opened
 	transport *transport
 	stores    *stores
 	snapshots *snapshotStore
@@ -194,6 +195,7 @@ func (n *Node) openTransport(ctx context.Context) error {
 	if err := n.layer.listen(ctx, n.cfg.ListenAddress); err != nil {
 		return fmt.Errorf("raftnode: RAFT listener on %s: %w; free the port or correct listeners", n.cfg.ListenAddress, err)
 	}
+	n.listens.Store(true)
 	provider := newAddressProvider(self, func() raft.Configuration {
 		if r := n.raft.Load(); r != nil {
 			return r.GetConfiguration().Configuration()

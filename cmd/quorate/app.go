@@ -71,7 +71,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "quorate",
-		Short:         "Quorate is a Kafka-compatible message broker that replicates its data over several nodes.",
+		Short:         "Quorate is a KRaft-style metadata quorum, which comes with Kafka-compatible brokers and serves yours too.",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Version:       version(),

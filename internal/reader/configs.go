@@ -74,7 +74,13 @@ func BrokerConfigs(im *image.Image, name string, file settings.Lookup) []Config 
 		return out
 	}
 	scope := settings.File | settings.Cluster | settings.Broker
-	return configs(im, scope, lookup(im, brokerType, name), controllerpb.ConfigSource_CONFIG_SOURCE_BROKER, file)
+	out := configs(im, scope, lookup(im, brokerType, name), controllerpb.ConfigSource_CONFIG_SOURCE_BROKER, file)
+	for key, value := range im.Configs(brokerType, name) { // Kafka's keys for listeners are in no list
+		if at, listed := slices.BinarySearchFunc(out, key, func(c Config, key string) int { return strings.Compare(c.Name, key) }); !listed && im.ExpectsKafka() {
+			out = slices.Insert(out, at, Config{&settings.Setting{Name: key}, []ConfigValue{{value, controllerpb.ConfigSource_CONFIG_SOURCE_BROKER}}})
+		}
+	}
+	return out
 }
 
 // GroupConfigs returns the settings of a consumer group, ordered by name. The parameter file is a function that returns
@@ -88,9 +94,18 @@ func lookup(im *image.Image, kind metadatapb.ResourceType, name string) settings
 	return func(key string) (string, bool) { return im.Config(kind, name, key) }
 }
 
+// settingsIn returns the settings of a scope, ordered by name. While the cluster expects Apache Kafka's brokers, these are
+// the keys that such brokers read from the metadata log, unless a node describes itself.
+func settingsIn(im *image.Image, scope settings.Scope, file settings.Lookup) []*settings.Setting {
+	if isOwn := scope&settings.File != 0 && file != nil; im.ExpectsKafka() && !isOwn {
+		return settings.InKafka(scope &^ settings.File)
+	}
+	return settings.In(scope)
+}
+
 func configs(im *image.Image, scope settings.Scope, own settings.Lookup, ownSource controllerpb.ConfigSource, file settings.Lookup) []Config {
 	var out []Config
-	for _, s := range settings.In(scope) {
+	for _, s := range settingsIn(im, scope, file) {
 		c := Config{Setting: s}
 		add := func(from settings.Lookup, source controllerpb.ConfigSource) {
 			if from == nil {
@@ -106,7 +121,7 @@ func configs(im *image.Image, scope settings.Scope, own settings.Lookup, ownSour
 		if s.Has(settings.File) {
 			add(file, controllerpb.ConfigSource_CONFIG_SOURCE_STATIC)
 		}
-		hasDefault := s.Default != "" || s.Has(settings.Topic) // for a topic, the default can be an empty list
+		hasDefault := s.Default != "" || s.Type == settings.Replicas // for a topic, the default can be an empty list
 		add(func(string) (string, bool) { return s.Default, hasDefault }, controllerpb.ConfigSource_CONFIG_SOURCE_DEFAULT)
 		if len(c.Values) > 0 {
 			out = append(out, c)

@@ -45,10 +45,13 @@ func (s *Server) DescribeFeatures(ctx context.Context, r *controllerpb.DescribeF
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		d := &controllerpb.FeatureDescription{Name: name, FinalizedLevel: im.Feature(name)}
 		for _, n := range nodes {
-			if n.broker.Ignores(name) {
+			if !n.controller && n.broker.Ignores(name) {
 				continue
 			}
 			levels := image.RangeOf(n.features, name)
+			if n.controller && image.IsKafkaFeature(name) { // controllers do not declare these
+				levels = image.RangeOf(image.KafkaFeatures(), name)
+			}
 			d.Nodes = append(d.Nodes, &controllerpb.FeatureSupport{NodeId: int32(n.id), Controller: n.controller, Min: levels.Min, Max: levels.Max})
 		}
 		response.Features = append(response.Features, d)

@@ -23,7 +23,8 @@ func Activate(v View) (Decision[Done], error) {
 	var d Decision[Done]
 	if v.Image.Offset() == image.NoOffset {
 		d.Atomic = true
-		d.Records = bootstrap(v.Defaults)
+		kafka := kafkaLevels(&v.Defaults)
+		d.Records = append(bootstrap(v.Defaults), kafka...)
 		d.because("cluster", "the log is empty: metadata.version %d, %s %d, min.insync.replicas %d",
 			image.MetadataVersion, image.FeatureEligibleLeaderReplicas, v.Defaults.EligibleLeaderReplicas, v.Defaults.MinInsyncReplicas)
 		return d, nil

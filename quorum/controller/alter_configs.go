@@ -125,6 +125,10 @@ func checkResource(im *image.Image, req poolRequest, r *controllerpb.AlterableRe
 		if level := im.Feature(image.FeatureGroupVersion); level < groupConfigsLevel {
 			return levelNeeded(image.FeatureGroupVersion, groupConfigsLevel, level)
 		}
+	case metadatapb.ResourceType_RESOURCE_TYPE_CLIENT_METRICS:
+		if r.GetName() == "" || !im.AdmitsKafka() {
+			return controllerpb.NewError(codeInvalidRequest, "a subscription to the metrics of clients needs a name, and brokers of Apache Kafka")
+		}
 	default:
 		return controllerpb.NewError(codeInvalidRequest, "resources of type %d have no configs: only topics (2), brokers (4) and groups (32) have them", r.GetType())
 	}
@@ -141,7 +145,7 @@ func alterResource(im *image.Image, r *controllerpb.AlterableResource) ([]*metad
 	}
 	named := make(map[string]bool, len(r.GetChanges()))
 	for _, c := range r.GetChanges() {
-		s, err := changedConfig(r, c)
+		s, err := changedConfig(im, r, c)
 		if err != nil {
 			return nil, err
 		}
@@ -182,12 +186,15 @@ func alterResource(im *image.Image, r *controllerpb.AlterableResource) ([]*metad
 }
 
 // changedConfig returns the setting that a change refers to.
-func changedConfig(r *controllerpb.AlterableResource, c *controllerpb.ConfigChange) (*settings.Setting, *controllerpb.Error) {
+func changedConfig(im *image.Image, r *controllerpb.AlterableResource, c *controllerpb.ConfigChange) (*settings.Setting, *controllerpb.Error) {
 	scope := configScope(r)
 	if scope == settings.Broker && c.GetOperation() == controllerpb.ConfigOperation_CONFIG_OPERATION_DELETE {
 		scope |= settings.Cluster // one broker never has such a value, so there is nothing to delete
 	}
-	s, err := findConfig(scope, c.GetName())
+	s, err := findConfigIn(im, scope, c.GetName())
+	if _, set := im.Config(r.GetType(), r.GetName(), c.GetName()); err != nil && set && c.GetOperation() == controllerpb.ConfigOperation_CONFIG_OPERATION_DELETE {
+		return &settings.Setting{Name: c.GetName()}, nil // it was set for the other kind of brokers
+	}
 	if err != nil {
 		return nil, controllerpb.NewError(codeInvalidConfig, "%v", err)
 	}

@@ -165,6 +165,9 @@ func nextState(v View, b image.Broker, req *controllerpb.BrokerHeartbeatRequest)
 		case req.GetWantFence(), b.InControlledShutdown, offsetOf(v.Image, req.GetLineage(), req.GetMetadataOffset()) < b.RegistrationOffset:
 			return stateFenced
 		}
+		if _, ok := otherKind(v.Image, b); ok { // both have registered while all brokers were fenced
+			return stateFenced
+		}
 		return stateUnfenced
 	case stateUnfenced:
 		switch {

@@ -25,6 +25,8 @@ func configScope(r *controllerpb.AlterableResource) settings.Scope {
 		return settings.Topic
 	case r.GetType() == metadatapb.ResourceType_RESOURCE_TYPE_GROUP:
 		return settings.Group
+	case r.GetType() == metadatapb.ResourceType_RESOURCE_TYPE_CLIENT_METRICS:
+		return settings.ClientMetrics
 	case r.GetName() == "":
 		return settings.Cluster
 	}
@@ -38,6 +40,8 @@ func scopeName(scope settings.Scope) string {
 		return "topic"
 	case settings.Group:
 		return "group"
+	case settings.ClientMetrics:
+		return "subscription"
 	}
 	return "broker"
 }

@@ -69,6 +69,9 @@ func CreateTopics(v View, req *controllerpb.CreateTopicsRequest) (Decision[*cont
 		written, result := c.create(t)
 		records = append(records, written...)
 		resp.Topics = append(resp.Topics, result)
+		if result.GetError().GetCode() == codeInvalidConfig && v.Image.ExpectsKafka() && len(d.Reasons) == 0 { // only one for each request
+			d.because("topic "+t.GetName(), "not created: %s", result.GetError().GetMessage())
+		}
 	}
 	if err := v.Limits.CheckAtomic(0, sizeOf(records)); err != nil {
 		return Decision[*controllerpb.CreateTopicsResponse]{}, err

@@ -140,7 +140,7 @@ func checkCreationConfigs(im *image.Image, configs []*controllerpb.ConfigEntry) 
 			return controllerpb.NewError(codeInvalidConfig, "topic config %q is given twice: give it once", c.GetName())
 		}
 		seen[c.GetName()] = true
-		setting, err := findConfig(settings.Topic, c.GetName())
+		setting, err := findConfigIn(im, settings.Topic, c.GetName())
 		if err == nil {
 			err = checkConfig(settings.Topic, setting, c.GetValue())
 		}

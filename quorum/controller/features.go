@@ -40,7 +40,7 @@ func checkFeatures(im *image.Image, declared []*metadatapb.FeatureRange, pool st
 		}
 	}
 	for name, level := range im.Features() {
-		if level > 0 && !declares(declared, name) && !(image.Broker{Pool: pool}).Ignores(name) {
+		if level > 0 && !declares(declared, name) && !declaring(pool, declared).Ignores(name) {
 			return controllerpb.Refuse(codeUnsupportedVersion,
 				"feature %s is finalized at level %d, but the node does not support it: run a release that supports it", name, level)
 		}
@@ -86,7 +86,7 @@ func knownFeatures(im *image.Image) []string {
 // support which levels. checkSupport considers this controller and all registered nodes, fenced or not. It also returns
 // an error if a member of the quorum has not registered, because its levels are unknown.
 func checkSupport(v View, name string, level int32) error {
-	own := image.RangeOf(image.SupportedFeatures(), name)
+	own := image.RangeOf(append(image.SupportedFeatures(), image.KafkaFeatures()...), name)
 	groups := []supportedBy{{what: "this controller", levels: own}}
 	add := func(what string, id image.BrokerID, declared []image.FeatureRange) {
 		levels := image.RangeOf(declared, name)
@@ -99,7 +99,9 @@ func checkSupport(v View, name string, level int32) error {
 		groups = append(groups, supportedBy{what: what, levels: levels, ids: []image.BrokerID{id}})
 	}
 	for c := range v.Image.Controllers() {
-		add("controller", c.ID, c.Features)
+		if !image.IsKafkaFeature(name) {
+			add("controller", c.ID, c.Features)
+		}
 	}
 	for b := range v.Image.Brokers() {
 		if !b.Ignores(name) {
@@ -165,7 +167,7 @@ func CheckLevels(im *image.Image, records []*metadatapb.Record) error {
 			return refusedBy(levelNeeded(image.FeatureMetadataVersion, first, version))
 		case version < image.SecurityMetadataVersion && needsSecurityVersion(r):
 			return refusedBy(levelNeeded(image.FeatureMetadataVersion, image.SecurityMetadataVersion, version))
-		case version < image.DurabilityMetadataVersion && (r.GetReplicaDamage() != nil || needsRecovery(r) || needsPools(r)):
+		case version < image.DurabilityMetadataVersion && (r.GetReplicaDamage() != nil || image.IsKafkaFeature(f.GetName()) || needsRecovery(r) || needsPools(r)):
 			return refusedBy(levelNeeded(image.FeatureMetadataVersion, image.DurabilityMetadataVersion, version))
 		case elr < first && namesELR(r):
 			return refusedBy(levelNeeded(image.FeatureEligibleLeaderReplicas, first, elr))

@@ -61,6 +61,9 @@ func (v View) requested(t *controllerpb.CreatableTopic) *controllerpb.CreatableT
 		return t
 	}
 	s := v.Defaults.internal(t.GetName())
+	if v.Image.ExpectsKafka() && t.GetPartitions() > 0 { // Kafka's coordinators already use the number in their broker's file
+		s.Partitions = t.GetPartitions()
+	}
 	factor := max(1, min(s.ReplicationFactor, int32(brokerCount(v.Image.DefaultPool()))))
 	minimum := 1
 	if factor >= internalSafeFactor {

@@ -22,6 +22,8 @@ import (
 //	INVALID_REGISTRATION            the pool's name is invalid; the probe listener is not a listener; or the id has
 //	                                replicas, or data of deleted topics, in another pool
 //	UNSUPPORTED_VERSION             a pool other than the default one, while metadata.version is below 3
+//	DUPLICATE_BROKER_REGISTRATION   one of Quorate's brokers and one of Apache Kafka's would be in service together
+//	INVALID_REGISTRATION            a broker of Kafka has the id of a controller, or cannot use a stored config
 //	UNSUPPORTED_VERSION             a finalized feature level is outside the declared range
 //	OFFSET_NOT_AVAILABLE            retriable: the broker checked its logs with a metadata image that is too old
 //	                                (see checkJudgedOffset) or of an older lineage

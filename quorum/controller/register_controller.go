@@ -59,5 +59,8 @@ func checkController(v View, req *controllerpb.RegisterControllerRequest) error 
 	if id := image.BrokerID(req.GetControllerId()); v.Image.IsRemovedController(id, directory) {
 		return removedForGood(id, directory)
 	}
+	if err := checkControllerID(v, image.BrokerID(req.GetControllerId())); err != nil {
+		return err
+	}
 	return checkFeatures(v.Image, req.GetFeatures(), "")
 }

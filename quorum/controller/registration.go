@@ -71,6 +71,9 @@ func checkRegistration(v View, req *controllerpb.RegisterBrokerRequest) (*regist
 	if err := checkBrokerPool(v.Image, req, r); err != nil {
 		return nil, err
 	}
+	if err := checkBrokerKind(v.Image, req); err != nil {
+		return nil, err
+	}
 	if err := checkFeatures(v.Image, req.GetFeatures(), req.GetPool()); err != nil {
 		return nil, err
 	}

@@ -25,7 +25,7 @@ import (
 //   - This controller, all registered controllers, all members of the quorum and all registered brokers, fenced or not,
 //     support the level.
 //   - An upgrade does not lower the level, and a downgrade does not raise it.
-//   - The level of metadata.version is not lowered.
+//   - The level of metadata.version is not lowered, nor that of kafka.metadata.version.
 //   - A safe downgrade does not remove the possible leaders of a partition (see below).
 //
 // A level that is already finalized is not written again (Kafka writes it). Level 0 disables the feature.
@@ -63,6 +63,9 @@ func UpdateFeatures(v View, req *controllerpb.UpdateFeaturesRequest) (Decision[*
 			d.Records = append(d.Records, removed...)
 			d.because("feature "+u.GetName(), "%d configs of groups were removed", len(removed))
 		}
+	}
+	if err := checkKafkaLevels(v.Image, req.GetUpdates()); err != nil {
+		return Decision[*controllerpb.UpdateFeaturesResponse]{}, err
 	}
 	records := append(d.Records, levels...)
 	d.Records, d.Response = records, &controllerpb.UpdateFeaturesResponse{}
@@ -107,7 +110,7 @@ func checkUpdate(v View, u *controllerpb.FeatureUpdate) error {
 	if level < 0 {
 		return refuse("level %d is below 0", level)
 	}
-	if known := knownFeatures(v.Image); !slices.Contains(known, name) {
+	if known := knownFeatures(v.Image); !slices.Contains(known, name) && image.RangeOf(image.KafkaFeatures(), name).Max == 0 {
 		return refuse("no node supports it: the known features are %s", strings.Join(known, ", "))
 	}
 	if err := checkSupport(v, name, level); err != nil {
@@ -118,7 +121,7 @@ func checkUpdate(v View, u *controllerpb.FeatureUpdate) error {
 		return refuse("level %d is below the finalized level %d: request a downgrade", level, old)
 	case !upgrade && level > old:
 		return refuse("level %d is above the finalized level %d: request an upgrade", level, old)
-	case level < old && name == image.FeatureMetadataVersion:
+	case level < old && (name == image.FeatureMetadataVersion || name == image.FeatureKafkaMetadataVersion):
 		return refuse("the log may contain records of level %d, which older releases cannot read: keep this level", old)
 	}
 	if name == image.FeatureEligibleLeaderReplicas && level == 0 && old > 0 && u.GetType() == updateSafeDowngrade {

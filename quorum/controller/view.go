@@ -115,6 +115,9 @@ type Defaults struct {
 	EligibleLeaderReplicas int32
 	// GroupVersion and TransactionVersion are the levels of group.version and transaction.version in a new cluster.
 	GroupVersion, TransactionVersion int32
+	// KafkaMetadataVersion is the level of Apache Kafka's metadata.version in a new cluster (see [image.KafkaRelease]). With 0,
+	// the cluster does not admit Kafka's brokers.
+	KafkaMetadataVersion int32
 	// ConsumerOffsets and TransactionState are the settings of the internal topics.
 	ConsumerOffsets, TransactionState InternalTopic
 }
@@ -139,6 +142,8 @@ func (d Defaults) Validate() error {
 		return errors.New("controller: MinInsyncReplicas must be at least 1")
 	case d.EligibleLeaderReplicas < 0 || d.EligibleLeaderReplicas > 1:
 		return errors.New("controller: EligibleLeaderReplicas must be 0 or 1")
+	case d.KafkaMetadataVersion != 0 && !image.RangeOf(image.KafkaFeatures(), image.FeatureKafkaMetadataVersion).Holds(d.KafkaMetadataVersion):
+		return fmt.Errorf("controller: KafkaMetadataVersion %d is not the level of a supported release of Kafka", d.KafkaMetadataVersion)
 	}
 	for _, name := range []string{image.ConsumerOffsetsTopic, image.TransactionStateTopic} {
 		if err := d.internal(name).validate(); err != nil {

@@ -72,7 +72,11 @@ type heartbeatConnection struct {
 }
 
 // connection is a connection to the GRPC listener. ended is protected by the mutex of brokerProcesses.
-type connection struct{ ended bool }
+type connection struct {
+	ended bool
+	// done identifies a connection that uses Kafka's protocol. It is nil for gRPC.
+	done <-chan struct{}
+}
 
 type connectionKey struct{}
 
@@ -127,12 +131,18 @@ func (w *brokerProcesses) wait() {
 
 // onHeartbeat records on which connection a broker has sent a heartbeat. ctx is the context of the gRPC call.
 func (w *brokerProcesses) onHeartbeat(ctx context.Context, p brokerProcess) {
-	c, ok := ctx.Value(connectionKey{}).(*connection)
-	if b, known := w.image().Broker(p.id); !ok || !known || b.Epoch != p.epoch {
+	c, overGRPC := ctx.Value(connectionKey{}).(*connection)
+	if b, known := w.image().Broker(p.id); !overGRPC && !b.IsKafka() || !known || b.Epoch != p.epoch {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if !overGRPC { // the call came through [Node.Local], with a context that ends with the broker's connection
+		if c = w.heartbeats[p.id].connection; c == nil || c.done != ctx.Done() {
+			c = &connection{done: ctx.Done()}
+			context.AfterFunc(ctx, func() { w.onConnectionEnd(c) })
+		}
+	}
 	if !c.ended { // the connection can end before its last request is handled
 		w.heartbeats[p.id] = heartbeatConnection{p.epoch, c}
 	}

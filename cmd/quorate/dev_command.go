@@ -38,6 +38,7 @@ func (a *app) devCommand() *cobra.Command {
 	f.StringVar(&o.Advertise, "advertise", "", "address HOST:PORT at which these clients reach the first broker (default: the address in --listen)")
 	f.StringArrayVar(&o.Set, "set", nil, "key=value for every node; may be repeated")
 	f.BoolVar(&o.Secure, "secure", false, "use TLS, passwords and ACLs, and write configuration files for clients")
+	f.StringVar(&o.ReleaseVersion, "release-version", "", releaseVersionUsage)
 	f.BoolVar(&o.Restart, "restart", false, "restart nodes that end unexpectedly")
 	f.BoolVar(&o.Faults, "faults", false, "accept the commands of quorate fault, which kill, pause and disconnect nodes")
 	f.Lookup("brokers").DefValue = "0" // the help text explains -1; a zero is not printed

@@ -12,10 +12,12 @@ import (
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
+const releaseVersionUsage = "admit brokers of Apache Kafka to a new cluster, with the feature levels of this release, such as 4.4"
+
 type formatFlags struct {
-	config, clusterID, directoryID, initial string
-	noInitial                               bool
-	set                                     []string
+	config, clusterID, directoryID, initial, release string
+	noInitial                                        bool
+	set                                              []string
 }
 
 func (a *app) formatCommand() *cobra.Command {
@@ -36,6 +38,7 @@ func (a *app) formatCommand() *cobra.Command {
 	fl.StringVar(&f.directoryID, "directory-id", "", "id of this data directory (default a new id)")
 	fl.StringVar(&f.initial, "initial-controllers", "", "first voters: NODE@host:port:DIRECTORYID,...")
 	fl.BoolVar(&f.noInitial, "no-initial-controllers", false, "for a controller that will be added to a running quorum")
+	fl.StringVar(&f.release, "release-version", "", releaseVersionUsage)
 	fl.StringArrayVar(&f.set, "set", nil, "key=value, overrides the file and the environment; may be repeated")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		o, err := f.options()
@@ -60,7 +63,7 @@ func (f *formatFlags) options() (o node.FormatOptions, err error) {
 			return o, fmt.Errorf("--directory-id: %w", err)
 		}
 	}
-	o.NoInitialControllers = f.noInitial
+	o.NoInitialControllers, o.ReleaseVersion = f.noInitial, f.release
 	if o.InitialControllers, err = node.ParseInitialControllers(f.initial); err != nil {
 		return o, fmt.Errorf("--initial-controllers: %w", err)
 	}

@@ -36,15 +36,23 @@ type Identity struct {
 	// RaftBegun is set when the node has created its Raft stores in the directory. If the stores are missing later, the
 	// node knows that they were lost.
 	RaftBegun bool
+	// KafkaMetadataVersion is the level of Apache Kafka's metadata.version with which a controller starts a new cluster, or 0.
+	KafkaMetadataVersion int32
 }
 
-// raftBegunKey is the key for RaftBegun in meta.properties. Kafka does not have this key.
-const raftBegunKey = "quorate.raft.begun"
+// The keys for RaftBegun and KafkaMetadataVersion in meta.properties. Kafka does not have these keys.
+const (
+	raftBegunKey    = "quorate.raft.begun"
+	kafkaVersionKey = "quorate.initial.kafka.metadata.version"
+)
 
 func (id Identity) text() []byte {
 	text := fmt.Appendf(nil, "version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n", id.ClusterID, id.NodeID, id.DirectoryID)
 	if id.RaftBegun {
 		text = fmt.Appendf(text, "%s=true\n", raftBegunKey)
+	}
+	if id.KafkaMetadataVersion != 0 {
+		text = fmt.Appendf(text, "%s=%d\n", kafkaVersionKey, id.KafkaMetadataVersion)
 	}
 	return text
 }
@@ -100,6 +108,13 @@ func parseIdentity(p *properties.Properties) (Identity, error) {
 	}
 	if id.DirectoryID, err = image.ParseUUID(get("directory.id")); err != nil {
 		return Identity{}, fmt.Errorf("directory.id: %w", err)
+	}
+	if v := get(kafkaVersionKey); v != "" {
+		level, err := strconv.ParseUint(v, 10, 15)
+		if err != nil {
+			return Identity{}, fmt.Errorf("%s is %q, must be a whole number", kafkaVersionKey, v)
+		}
+		id.KafkaMetadataVersion = int32(level)
 	}
 	return id, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/forward"
+	"github.com/quorate/quorate/internal/kafkabrokers"
 	"github.com/quorate/quorate/internal/security/certs"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	"github.com/quorate/quorate/quorum"
@@ -58,7 +59,9 @@ func Attach(n *quorum.Node, cfg Config) {
 		}
 		backend := kafka.Backend{
 			Metadata: view{n, &cfg}, Settings: n.Setting, Admin: newAdmin(n, &cfg, peers),
-			Controller: &kafka.Controller{Active: n.ActiveController},
+			Controller: &kafka.Controller{
+				Active: n.ActiveController, APIs: kafkabrokers.APIs(n, kafkabrokers.Config{ClusterID: cfg.ClusterID, Clock: cfg.Env.Clock, Logger: cfg.Logger}),
+			},
 		}
 		return errors.Join(kafka.NewServer(cfg.Kafka, backend, cfg.Env.Clock, cfg.Logger, cfg.Metrics).Run(ctx, listener), peers.Close())
 	})

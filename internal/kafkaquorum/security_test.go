@@ -24,7 +24,10 @@ import (
 )
 
 // brokerKeys are the APIs that only brokers may use.
-var brokerKeys = []kmsg.Key{kmsg.Envelope}
+var brokerKeys = []kmsg.Key{
+	kmsg.Envelope, kmsg.Fetch, kmsg.FetchSnapshot, kmsg.BrokerRegistration, kmsg.BrokerHeartbeat, kmsg.AlterPartition,
+	kmsg.AllocateProducerIDs, kmsg.AssignReplicasToDirs,
+}
 
 func TestRequestsOfBrokersNeedClusterAction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

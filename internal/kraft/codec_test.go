@@ -63,7 +63,7 @@ func (g generator) records() (out []*metadatapb.Record) {
 	for _, m := range append(g.partitionRecords(),
 		&metadatapb.RegisterBroker{
 			BrokerId: g.Int32(), IncarnationId: g.id(), BrokerEpoch: g.Int64(), DirectoryId: g.id(), Rack: maybe(g, g.text()), Fenced: g.flag(), InControlledShutdown: g.flag(),
-			Listeners: []*metadatapb.Listener{{Name: g.text(), Host: g.text(), Port: g.Uint32N(1 << 16), SecurityProtocol: securityProtocols[g.IntN(4)]}},
+			Listeners: []*metadatapb.Listener{{Name: g.text(), Host: g.text(), Port: g.Uint32N(1 << 16), SecurityProtocol: SecurityProtocols[g.IntN(4)]}},
 			Features:  []*metadatapb.FeatureRange{{Name: FeatureMetadataVersion, Min: 7, Max: 33}, {Name: image.FeatureGroupVersion, Max: 1}},
 		},
 		&metadatapb.BrokerRegistrationChange{BrokerId: g.Int32(), BrokerEpoch: g.Int64(), Fenced: maybe(g, g.flag()), InControlledShutdown: maybe(g, true)},

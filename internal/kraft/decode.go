@@ -109,7 +109,7 @@ func (d *decoder) name() {
 func (d *decoder) listeners() []*metadatapb.Listener {
 	return array(&d.reader, 7, func() *metadatapb.Listener {
 		l := &metadatapb.Listener{Name: d.string(), Host: d.string(), Port: uint32(d.port())}
-		l.SecurityProtocol = securityProtocols[d.within("the security protocol", d.int16(), 0, int32(len(securityProtocols)-1))]
+		l.SecurityProtocol = SecurityProtocols[d.within("the security protocol", d.int16(), 0, int32(len(SecurityProtocols)-1))]
 		d.tagged()
 		return l
 	})

@@ -92,7 +92,7 @@ func (w writer) registerBroker(level int32, b *metadatapb.RegisterBroker) writer
 	listeners := slices.DeleteFunc(slices.Clone(b.Listeners), func(l *metadatapb.Listener) bool { return !image.IsClientListener(l.Name) })
 	w = w.uuid(b.IncarnationId).int64(b.BrokerEpoch).length(len(listeners))
 	for _, l := range listeners {
-		protocol := max(slices.Index(securityProtocols, l.SecurityProtocol), 0)
+		protocol := max(slices.Index(SecurityProtocols, l.SecurityProtocol), 0)
 		w = w.string(l.Name).string(l.Host).int16(int32(l.Port)).int16(int32(protocol)).tagged()
 	}
 	var features writer

@@ -48,5 +48,5 @@ func KafkaKey(c *metadatapb.Config) (key string, ok bool) {
 	return c.Key, true
 }
 
-// securityProtocols contains the names of the security protocols, at the index of their number in Kafka.
-var securityProtocols = []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
+// SecurityProtocols contains the names of the security protocols, at the index of their number in Kafka.
+var SecurityProtocols = []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}

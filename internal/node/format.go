@@ -32,6 +32,9 @@ type FormatOptions struct {
 	InitialControllers []InitialController
 	// NoInitialControllers is set for a controller that will be added to a running quorum.
 	NoInitialControllers bool
+	// ReleaseVersion is a release of Apache Kafka, such as 4.4. If it is set, a new cluster admits Kafka's brokers, and has
+	// the feature levels of this release. Only the first active controller of a cluster uses it.
+	ReleaseVersion string
 	// Bootstrap writes Raft's stores with the first configuration into an empty directory and syncs them. Nil means
 	// bootstrapRaft; tests set another function.
 	Bootstrap func(e *env.Env, dir string, initial []InitialController) error
@@ -119,6 +122,13 @@ func (o FormatOptions) identity() (Identity, error) {
 		return id, errors.New("a controller needs either --initial-controllers or --no-initial-controllers")
 	case !c.Has(Controller) && (given || o.NoInitialControllers):
 		return id, errors.New("only nodes with the controller role accept --initial-controllers or --no-initial-controllers")
+	}
+	if o.ReleaseVersion != "" {
+		level, err := image.KafkaRelease(o.ReleaseVersion)
+		if err != nil {
+			return id, fmt.Errorf("--release-version: %w", err)
+		}
+		id.KafkaMetadataVersion = level
 	}
 	if given {
 		own, err := o.own()

@@ -87,7 +87,7 @@ func (c *Config) controller(id Identity) quorum.Config {
 			Partitions: int32(v.Int("num.partitions")), ReplicationFactor: int32(v.Int("default.replication.factor")),
 			MinInsyncReplicas: int(v.Int("min.insync.replicas")), UncleanLeaderElection: v.Bool("unclean.leader.election.enable"),
 			EligibleLeaderReplicas: int32(v.Int("eligible.leader.replicas.version")),
-			GroupVersion:           image.GroupVersion, TransactionVersion: image.TransactionVersion,
+			GroupVersion:           image.GroupVersion, TransactionVersion: image.TransactionVersion, KafkaMetadataVersion: id.KafkaMetadataVersion,
 			ConsumerOffsets: controller.InternalTopic{
 				Partitions: int32(v.Int("offsets.topic.num.partitions")), ReplicationFactor: int32(v.Int("offsets.topic.replication.factor")),
 				SegmentBytes: v.Int("offsets.topic.segment.bytes"),

@@ -42,6 +42,8 @@ type Options struct {
 	Faults bool
 	// Secure starts the cluster with TLS, SCRAM and ACLs. Commands then run as its super user.
 	Secure bool
+	// ReleaseVersion is a release of Apache Kafka whose brokers the cluster admits. Brokers is then 0 by default.
+	ReleaseVersion string
 	// Binary is the path of the program to run. If it is empty, the result of Build is used.
 	Binary string
 }
@@ -144,6 +146,9 @@ func Start(t testing.TB, o Options) *Cluster {
 	}
 	if o.Brokers > 0 {
 		args = append(args, "--brokers", fmt.Sprint(o.Brokers))
+	}
+	if o.ReleaseVersion != "" {
+		args = append(args, "--release-version", o.ReleaseVersion, "--brokers", fmt.Sprint(o.Brokers))
 	}
 	if o.Combined {
 		args = append(args, "--nodes", "1")

@@ -33,7 +33,8 @@ var bands = []band{
 	{"cmd/quorate/console", 52, both},
 	{"internal/node", 51, both},
 	{"cmd/quorate/inspect", 50, both},
-	{"internal/kafkaquorum", 50, both},
+	{"internal/kafkaquorum", 51, both},
+	{"internal/kafkabrokers", 50, both},
 	{"quorum", 49, quorum},
 	{"quorum/recovery", 45, quorum},
 	{"quorum/eventloop", 42, quorum},
@@ -130,7 +131,7 @@ var homes = map[string][]string{
 	"github.com/magiconair/properties":  {"internal/node", "internal/datadir"},
 	// The commands for groups and transactions are clients of the brokers, because the controllers do not store these.
 	// Package chaos checks clusters as a client.
-	"github.com/twmb/franz-go": {"broker", "proto/controller/v1", "cmd/quorate", "internal/chaos"},
+	"github.com/twmb/franz-go": {"broker", "proto/controller/v1", "cmd/quorate", "internal/chaos", "internal/kafkabrokers"},
 }
 
 // purePackages must not read the clock, start goroutines, or use files and sockets. Their results depend only on their

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/settings"
 )
 
@@ -52,6 +53,8 @@ type Options struct {
 	Command []string
 	// Secure turns on TLS, authentication and ACLs. An existing cluster must have been created with the same value.
 	Secure bool
+	// ReleaseVersion is a release of Apache Kafka, such as 4.4. If it is set, a new cluster admits Kafka's brokers.
+	ReleaseVersion string
 	// Restart makes the supervisor restart nodes that end unexpectedly.
 	Restart bool
 	// Faults makes the supervisor accept requests for faults, see [Connect].
@@ -80,6 +83,9 @@ func (o Options) Validate() error {
 	}
 	if o.PortBase < 0 || o.PortBase > PortBaseMax {
 		return fmt.Errorf("--port-base is %d, outside 0 to %d", o.PortBase, PortBaseMax)
+	}
+	if _, err := image.KafkaRelease(o.ReleaseVersion); err != nil && o.ReleaseVersion != "" {
+		return fmt.Errorf("--release-version: %w", err)
 	}
 	if _, _, _, err := o.external(); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/quorate/quorate/cmd/quorate/node"
+	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/cluster/runner"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/settings"
@@ -63,12 +64,16 @@ func prepareNode(e *env.Env, o Options, c *Cluster, n Node) error {
 	if err != nil {
 		return err
 	}
-	_, err = node.CheckIdentity(e.FS, cfg, c.ClusterID)
+	id, err := node.CheckIdentity(e.FS, cfg, c.ClusterID)
+	if level, _ := image.KafkaRelease(o.ReleaseVersion); err == nil && level != 0 && level != id.KafkaMetadataVersion && !n.Joins && n.isController() {
+		return fmt.Errorf("the cluster was not created with --release-version %s: use a new --dir, or omit the flag and run quorate feature upgrade %s=%d",
+			o.ReleaseVersion, image.FeatureKafkaMetadataVersion, level)
+	}
 	if _, formatted := node.ReadIdentity(e.FS, cfg.DataDir); !errors.Is(formatted, node.ErrNotFormatted) {
 		return err
 	}
 	options, err := runner.FormatOptions(c.plan(), n.planned(), cfg)
-	if err == nil {
+	if options.ReleaseVersion = o.ReleaseVersion; err == nil {
 		_, err = node.Format(e, options)
 	}
 	return err

@@ -330,6 +330,9 @@ func (s *supervisor) describe(w io.Writer) {
 		}
 		fmt.Fprintf(w, "%s dataDir=%s\n", line, n.DataDir)
 	}
+	if s.options.ReleaseVersion != "" {
+		fmt.Fprintf(w, "for Apache Kafka: cluster.id=%s controller.quorum.bootstrap.servers=%s\n", s.cluster.ClusterID, strings.Join(s.cluster.Controllers, ","))
+	}
 	ready := "ready kafka=" + strings.Join(s.cluster.Kafka, ",") + " controllers=" + strings.Join(s.cluster.Controllers, ",")
 	if external := s.cluster.external(); len(external) > 0 {
 		ready += " external=" + strings.Join(external, ",")

@@ -56,7 +56,7 @@ func sumOfOffsets(offsets map[Name]int64) uint32 {
 }
 
 // readCheckpoints reads the checkpoint files, and ignores those that are damaged. The logs and the other replicas contain
-// the same information. own is set if the previous process has kept the checksums up to date, as far as lifeFile shows.
+// the same information. own is set if the previous process has kept the checksums up to date, as far as .quorate_life shows.
 // marker and epoch describe the marker of a clean shutdown.
 func (m *Manager) readCheckpoints(own, marker bool, epoch image.BrokerEpoch) (all [checkpointKinds]map[Name]int64, err error) {
 	m.writing.Lock()
@@ -66,7 +66,7 @@ func (m *Manager) readCheckpoints(own, marker bool, epoch image.BrokerEpoch) (al
 	if err != nil {
 		return all, err
 	}
-	valid = valid && own && (!marker || epoch == d.file.CleanEpoch) // Kafka does not change lifeFile
+	valid = valid && own && (!marker || epoch == d.file.CleanEpoch) // Kafka does not change .quorate_life
 	rewritten := 0
 	for k := range checkpointKinds {
 		all[k], err = readOffsets(m.env.FS, m.path(checkpointFile[k]))
@@ -129,5 +129,5 @@ func (m *Manager) markClean(epoch image.BrokerEpoch) error {
 	if err := m.storeDirectoryChecksums(); err != nil {
 		return err
 	}
-	return writeCleanShutdown(m.env.FS, m.config.Dir, epoch)
+	return m.stops.MarkClean(epoch)
 }

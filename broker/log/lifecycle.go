@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/stopkind"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
@@ -18,53 +19,22 @@ func sortLogs(logs []*Log) {
 // in the directory. From then on, a stop without [Manager.Shutdown] counts as a crash. Start opens no log. If it cannot
 // read a checkpoint, the error wraps a [StorageError].
 func (m *Manager) Start(incarnation image.UUID) (Stop, error) {
-	f, dir := m.env.FS, m.config.Dir
-	epoch, marker, err := readCleanShutdown(f, dir)
+	found, err := m.stops.Read(m.anyData)
 	if err != nil {
 		return Stop{}, err
 	}
-	before, ran, err := readLife(f, dir)
+	inherited, err := m.readCheckpoints(found.Checksums, found.Marker, found.MarkerEpoch)
 	if err != nil {
 		return Stop{}, err
 	}
-	if !ran {
-		if ran, err = m.anyData(); err != nil {
-			return Stop{}, err
-		}
-	}
-	boot, mount := bootID(f), env.MountID(f, dir)
-	stop := judgeStop(marker, epoch, before, ran, boot, mount)
-	inherited, err := m.readCheckpoints(before.Checksums, marker, epoch)
-	if err != nil {
+	if err := m.stops.Start(found, incarnation); err != nil {
 		return Stop{}, err
 	}
-	started := before.Incarnations
-	if before.Unreported != nil && len(started) == 0 {
-		started = []string{unnamedIncarnation}
-	}
-	started = append(started, incarnation.String())
-	next := life{
-		BootID: boot, MountID: mount, BeforeShutdown: stop.BeforeShutdown,
-		Incarnations: started[max(0, len(started)-incarnationsMax):], Unreported: &unreportedStop{stop.Kind},
-	}
-	if stop.PreviousBrokerEpoch != image.NoBrokerEpoch {
-		next.BrokerEpoch = (*int64)(&stop.PreviousBrokerEpoch)
-	}
-	if err := m.changeLife(func(l *life) { *l = next }); err != nil {
-		return Stop{}, err
-	}
-	m.env.At("log.start.life-written")
-	if err := removeIfThere(f, m.path(cleanShutdownFile)); err != nil {
-		return Stop{}, err
-	}
-	if err := f.SyncDir(dir); err != nil {
-		return Stop{}, storage("sync", dir, err)
-	}
-	m.env.At("log.start.marker-removed")
-	m.ends.start(f, m.path(writtenEndsFile), stop.Kind == metadatapb.StopKind_STOP_KIND_PROCESS_CRASH && !m.sums.began.Load().foreign)
+	stop := Stop(found.Stop)
+	m.ends.start(m.env.FS, m.path(writtenEndsFile), stop.Kind == metadatapb.StopKind_STOP_KIND_PROCESS_CRASH && !m.sums.began.Load().foreign)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.started, m.clean, m.stop, m.incarnations, m.inherited = true, marker, stop, next.Incarnations, inherited
+	m.started, m.clean, m.stop, m.inherited = true, found.Marker, stop, inherited
 	return stop, nil
 }
 
@@ -84,9 +54,7 @@ func (m *Manager) anyData() (bool, error) {
 // epoch in the directory. This happens if the process ends after its registration, but before it calls
 // [Manager.StopReported].
 func (m *Manager) MayHaveRegistered(incarnation image.UUID) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Contains(m.incarnations, incarnation.String()) || slices.Contains(m.incarnations, unnamedIncarnation)
+	return m.stops.MayHaveRegistered(incarnation)
 }
 
 // StopReported records in the directory that a controller has received the [Stop] that Start returned. It must be
@@ -96,34 +64,25 @@ func (m *Manager) MayHaveRegistered(incarnation image.UUID) bool {
 // If the process ends before this call, the Stop is still unreported. The next Start then returns the worse one of two
 // stops: the unreported Stop and the stop of the current process.
 func (m *Manager) StopReported(epoch image.BrokerEpoch) error {
-	m.mu.Lock()
-	m.stop.PreviousBrokerEpoch, m.stop.BeforeShutdown = epoch, true
-	m.mu.Unlock()
-	return m.changeLife(func(l *life) {
-		l.BrokerEpoch, l.BeforeShutdown, l.Incarnations, l.Unreported = (*int64)(&epoch), true, nil, nil
-	})
+	return m.stops.StopReported(epoch)
 }
 
-// changeLife changes the content of lifeFile, and writes the file.
-func (m *Manager) changeLife(change func(*life)) error {
-	m.life.Lock()
-	defer m.life.Unlock()
-	change(&m.life.life)
-	return writeLife(m.env.FS, m.config.Dir, m.life.life)
+// stopFailure returns the error for a failed operation on a file that records the stops.
+func stopFailure(op, path string, err error) error {
+	if op == stopkind.OpParse {
+		return malformed(path, "%v", err)
+	}
+	return storage(op, path, err)
 }
 
 // distrust records in the directory that unsynced data may be gone after the disk failure err. The next start then does
-// not report a crash of only the process. If the file cannot be written, distrust removes it, which has the same effect.
-// A full disk drops no data, unless a sync reports it.
+// not report a crash of only the process. A full disk drops no data, unless a sync reports it.
 func (m *Manager) distrust(err error) {
 	var s *StorageError
 	if !errors.As(err, &s) || errors.Is(err, env.ErrNoSpace) && s.Op != "sync" || m.distrusted.Swap(true) {
 		return
 	}
-	if m.changeLife(func(l *life) { l.BootID, l.IOError = "", true }) == nil {
-		return
-	}
-	if err := removeIfThere(m.env.FS, m.path(lifeFile)); err != nil {
+	if err := m.stops.Distrust(); err != nil {
 		m.logger.Error("the disk failure could not be recorded; mount the file system again before the next start", "error", err)
 	}
 }
@@ -132,19 +91,7 @@ func (m *Manager) distrust(err error) {
 // [Manager.StopReported]. Older copies of the directory lack this record, so they can be recognised. After a successful
 // call, further calls do nothing.
 func (m *Manager) RecordShutdown() error {
-	m.mu.Lock()
-	recorded := !m.stop.BeforeShutdown
-	m.mu.Unlock()
-	if recorded {
-		return nil
-	}
-	if err := m.changeLife(func(l *life) { l.BeforeShutdown = false }); err != nil {
-		return err
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.stop.BeforeShutdown = false
-	return nil
+	return m.stops.RecordShutdown()
 }
 
 // Shutdown syncs and closes all logs, writes the checkpoints, and then marks the shutdown as clean in the directory.
@@ -164,7 +111,7 @@ func (m *Manager) Shutdown(epoch image.BrokerEpoch) error {
 	m.closed = true
 	whole := (m.loaded || m.clean) && !m.loadFailed
 	if epoch == image.NoBrokerEpoch {
-		epoch = m.stop.PreviousBrokerEpoch
+		epoch = m.stops.BrokerEpoch()
 	}
 	m.mu.Unlock()
 	m.syncs.stop()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/stopkind"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
@@ -35,11 +36,8 @@ type Manager struct {
 	// the new file is in place. Otherwise, a slow write could restore the offset of a log that was removed in the
 	// meantime. A goroutine that needs both mutexes locks writing before mu.
 	writing sync.Mutex
-	// life is the content of lifeFile. Its mutex is held while the file is written.
-	life struct {
-		sync.Mutex
-		life
-	}
+	// stops records how the processes that use the directory end.
+	stops *stopkind.Record
 	// distrusted is set after the first disk failure that may have dropped unsynced data.
 	distrusted atomic.Bool
 
@@ -57,10 +55,7 @@ type Manager struct {
 	// held is set while HoldRemovals forbids the removal of data.
 	held bool
 	stop Stop
-	// incarnations contains the ids (UUIDs) of the broker processes that may have registered without recording this in
-	// the directory. Start sets the list. Its last element is the id of the current process.
-	incarnations []string
-	logs         map[Name]*opening
+	logs map[Name]*opening
 	// renamed contains the directories of deleted and stray logs that are not removed yet, by directory name.
 	renamed map[string]*renamedDir
 	// inherited contains the offsets that Start has read from the checkpoint files. They are valid for logs that are
@@ -98,6 +93,7 @@ func NewManager(e *env.Env, logger *slog.Logger, config Config) (*Manager, error
 		env:     e,
 		logger:  logger,
 		config:  config,
+		stops:   stopkind.New(e, config.Dir, stopFailure),
 		handles: newHandles(e.FS, max(1, config.OpenFilesMax-1)), // one file is writtenEndsFile
 		wake:    make(chan struct{}, 1),
 		logs:    make(map[Name]*opening),

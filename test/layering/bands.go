@@ -77,6 +77,7 @@ var bands = []band{
 	{"internal/datadir", 12, both},
 	{"internal/protocol", 12, both},
 	{"internal/logend", 12, both},
+	{"internal/stopkind", 12, brokers},
 	{"fsm/image", 10, both},
 	{"fsm/record", 5, both},
 	{"internal/security/acl", 4, both},

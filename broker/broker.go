@@ -2,28 +2,24 @@ package broker
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
-	"github.com/quorate/quorate/alterpartition"
 	"github.com/quorate/quorate/broker/coordinator"
 	"github.com/quorate/quorate/broker/coordinator/group"
 	"github.com/quorate/quorate/broker/kafka"
-	"github.com/quorate/quorate/broker/lifecycle"
 	"github.com/quorate/quorate/broker/log"
 	"github.com/quorate/quorate/broker/metadata"
 	"github.com/quorate/quorate/broker/replicas"
 	"github.com/quorate/quorate/broker/transactions"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/forward"
 	"github.com/quorate/quorate/internal/security/certs"
@@ -41,17 +37,14 @@ type Broker struct {
 		operator controllerpb.OperatorApiClient
 	}
 
-	metrics      *metrics
+	// member registers the broker, follows the metadata, and starts and stops the other components.
+	member *engine.Member
+
 	kafkaMetrics *prometheus.Registry // of the client listeners
 	connections  client.Connections   // of the GRPC listener
 	client       *client.Client
-	follower     *metadata.Follower
-	lifecycle    *lifecycle.Lifecycle
-	kept         *metadata.AppliedPosition
-	quorum       *metadata.KnownQuorum
 	logs         *log.Manager
 	replicas     *replicas.Manager
-	alter        *alterpartition.Manager
 	producerIDs  *producerIDs
 	groups       *coordinator.Coordinator[*group.State]
 	// coordinatorMemory limits the memory of groups and transactions.
@@ -64,32 +57,8 @@ type Broker struct {
 	// logs and replicas.
 	newest, applied *metadata.Cell
 
-	// incarnation is a random id that identifies this process in the broker's registration.
-	incarnation image.UUID
-	// requestLineage is the lineage number of the image from which the last registration request was built.
-	// registeredLineage is the lineage number of the last accepted request. Each offline recovery of the quorum
-	// increases the lineage number.
-	requestLineage, registeredLineage atomic.Int32
-	stopped                           log.Stop                       // how the previous process ended
-	onDisk                            map[image.PartitionID]struct{} // logs that existed at the start
-	unwritten                         map[log.Name]bool              // see unwrittenLogs
-	// reported is the broker epoch that this process has last recorded in the data directory. Only the lifecycle's
-	// goroutine uses it.
-	reported image.BrokerEpoch
-
-	running  atomic.Bool
-	keptAt   atomic.Pointer[image.Position] // the metadata position that the previous process had applied
-	serving  atomic.Bool                    // the first image was applied
-	recovery lifecycle.Signal               // the lifecycle has reached RECOVERY
-	begun    lifecycle.Signal               // the first image was applied
-	fullDisk atomic.Pointer[string]         // why no records are accepted yet; nil if the disk has room
-	failed   lifecycle.Signal
-	done     chan struct{} // closed when Run returns
-
-	failure struct {
-		sync.Mutex
-		err error
-	}
+	running atomic.Bool
+	done    chan struct{} // closed when Run returns
 }
 
 // ErrRunning is returned if Run is called twice.
@@ -102,12 +71,9 @@ func New(cfg Config, e *env.Env, logger *slog.Logger) (*Broker, error) {
 		return nil, err
 	}
 	b := &Broker{
-		cfg: cfg, env: env.OrOS(e), log: logger.With("broker", int32(cfg.ID)), metrics: newMetrics(),
-		kafkaMetrics: prometheus.NewRegistry(), reported: image.NoBrokerEpoch,
-		newest: metadata.NewCell(), applied: metadata.NewCell(),
-		recovery: lifecycle.NewSignal(), begun: lifecycle.NewSignal(), failed: lifecycle.NewSignal(), done: make(chan struct{}),
+		cfg: cfg, env: env.OrOS(e), log: logger.With("broker", int32(cfg.ID)),
+		kafkaMetrics: prometheus.NewRegistry(), done: make(chan struct{}),
 	}
-	rand.Read(b.incarnation[:]) // never fails
 	c, err := client.New(client.Config{Network: b.env.Network, Controllers: cfg.Controllers, ClusterID: cfg.ClusterID, TLS: cfg.TLS, Logger: b.log})
 	if err != nil {
 		return nil, err
@@ -122,16 +88,17 @@ func New(cfg Config, e *env.Env, logger *slog.Logger) (*Broker, error) {
 
 // makeParts creates the components of the broker and connects them.
 func (b *Broker) makeParts() error {
-	b.kept = metadata.NewAppliedPosition(b.env, b.cfg.LogDir, b.log)
-	b.quorum = metadata.NewKnownQuorum(b.env.FS, b.cfg.LogDir, b.client, b.log)
-	b.lifecycle = lifecycle.New(lifecycle.Config{
-		ID: b.cfg.ID, HeartbeatInterval: b.cfg.HeartbeatInterval, SessionTimeout: b.cfg.SessionTimeout,
-		ControlledShutdown: b.cfg.ControlledShutdown, ControlledShutdownMaxWait: b.cfg.ControlledShutdownMaxWait,
-	}, b.lifecycleInputs(), b.env.Now, b.log)
-	b.follower = metadata.New(metadata.Config{
-		ClusterID: b.cfg.ClusterID, ID: b.cfg.ID, Controllers: b.cfg.Controllers,
-		Taken: b.newest.Set, CaughtUp: b.lifecycle.Checkable, Now: b.env.Now, Logger: b.log,
-	}, metadata.Via(b.client))
+	c := &b.cfg
+	var err error
+	b.member, err = engine.New(engine.Config{
+		ClusterID: c.ClusterID, ID: c.ID, DirectoryID: c.DirectoryID, Dir: c.LogDir, Rack: c.Rack, Listeners: c.Listeners,
+		Client: b.client, Controllers: c.Controllers, HeartbeatInterval: c.HeartbeatInterval, SessionTimeout: c.SessionTimeout,
+		ControlledShutdown: c.ControlledShutdown, ControlledShutdownMaxWait: c.ControlledShutdownMaxWait, Env: b.env, Logger: b.log,
+	})
+	if err != nil {
+		return err
+	}
+	b.newest, b.applied = b.member.Newest, b.member.Applied
 	if err := b.makeReplicas(); err != nil {
 		return err
 	}
@@ -158,19 +125,15 @@ func (b *Broker) makeParts() error {
 	return nil
 }
 
-// makeReplicas creates the manager of the hosted replicas and the manager that sends their ISR changes to the
-// controller.
+// makeReplicas creates the manager of the hosted replicas.
 func (b *Broker) makeReplicas() (err error) {
-	if b.alter, err = alterpartition.New(alterpartition.DefaultConfig(b.cfg.ID, b.epoch), b.env.Clock, alterpartition.Via(b.client), b.log); err != nil {
-		return err
-	}
+	l := b.member.Links()
 	b.replicas, err = replicas.New(replicas.Config{
 		ID: b.cfg.ID, DirectoryID: b.cfg.DirectoryID, LogDir: b.cfg.LogDir,
 		Log: b.cfg.Log, Logs: b.cfg.Logs, StrayDelay: b.cfg.StrayDelay, LagTimeMax: b.cfg.LagTimeMax, Settings: b.cfg.Settings,
 		TLS: b.cfg.TLS, Env: b.env, Logger: b.log,
-		Received: b.newest, Applied: b.applied, Position: b.kept,
-		Epoch: b.epoch, RegisteredIn: func() image.LineageNumber { return image.LineageNumber(b.registeredLineage.Load()) },
-		Submit: b.alter.Submit, ReportLost: b.reportLost, ReportUnsynced: b.reportUnsynced, Fail: b.fail,
+		Received: l.Received, Applied: l.Applied, Position: l.Position, Epoch: l.Epoch, RegisteredIn: l.RegisteredIn,
+		Submit: l.Submit, ReportLost: l.ReportLost, ReportUnsynced: l.ReportUnsynced, Fail: l.Fail,
 		Changed: func(id image.PartitionID) {
 			b.kafka.Notify(id)
 			b.groups.Notify(id)
@@ -185,23 +148,12 @@ func (b *Broker) makeReplicas() (err error) {
 }
 
 // epoch returns the broker epoch of the current registration.
-func (b *Broker) epoch() image.BrokerEpoch { return b.lifecycle.View().Epoch }
-
-// fail stops the broker because of an error, which Run then returns. If a controller can be reached, the broker first
-// hands over its leaderships. Any goroutine may call fail, also with locks held. Only the first error counts.
-func (b *Broker) fail(what string, err error) {
-	b.failure.Lock()
-	if b.failure.err == nil {
-		b.failure.err = fmt.Errorf("broker: %s: %w", what, err)
-	}
-	b.failure.Unlock()
-	b.failed.Fire()
-}
+func (b *Broker) epoch() image.BrokerEpoch { return b.member.Epoch() }
 
 // Register registers the metrics of the broker and of its Kafka listener with Prometheus.
 func (b *Broker) Register(reg prometheus.Registerer) error {
 	var errs []error
-	all := slices.Concat(b.metrics.collectors(), b.follower.Collectors(), b.replicas.Collectors(), b.coordinatorCollectors(), []prometheus.Collector{b.kafkaMetrics})
+	all := slices.Concat(b.member.Collectors(), b.replicas.Collectors(), b.coordinatorCollectors(), []prometheus.Collector{b.kafkaMetrics})
 	if !b.cfg.Attached {
 		all = append(all, b.connections.Collectors()...)
 	}
@@ -214,7 +166,7 @@ func (b *Broker) Register(reg prometheus.Registerer) error {
 // RegisterServices adds the broker's own gRPC services to a server: the broker's own server, or the server of another
 // node in the same process.
 func (b *Broker) RegisterServices(r grpc.ServiceRegistrar) {
-	brokerpb.RegisterProcessApiServer(r, processServer{incarnation: b.incarnation})
+	brokerpb.RegisterProcessApiServer(r, processServer{incarnation: b.member.Incarnation})
 	b.replicas.RegisterServices(r)
 	b.transactions.RegisterServices(r)
 }

@@ -209,7 +209,7 @@ func TestMetadataIsAppliedDuringControlledShutdown(t *testing.T) {
 		q.hold(true)
 		b1.stop()
 		eventually(t, "broker 1 follows", func() bool { return !r.Leads() })
-		if got := b1.lifecycle.View().State; got != lifecycle.PendingControlledShutdown {
+		if got := b1.member.Lifecycle.View().State; got != lifecycle.PendingControlledShutdown {
 			t.Errorf("state %v", got)
 		}
 		if err := r.CanAppend(1); !errors.Is(err, kerr.NotLeaderForPartition) {

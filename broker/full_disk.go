@@ -19,7 +19,7 @@ func (b *Broker) awaitRoom(ctx context.Context) bool {
 	for {
 		missing, err := diskreserve.Take(b.env.FS, b.cfg.LogDir)
 		if err == nil && missing == 0 {
-			b.fullDisk.Store(nil)
+			b.member.Delay.Store(nil)
 			return true
 		}
 		why := fmt.Sprintf("the disk of %s is full, so the broker accepts no records: free %d KiB, delete topics or lower their retention",
@@ -27,7 +27,7 @@ func (b *Broker) awaitRoom(ctx context.Context) bool {
 		if err != nil {
 			why = fmt.Sprintf("the broker accepts no records: no space can be reserved in %s: %v", b.cfg.LogDir, err)
 		}
-		if b.fullDisk.Swap(&why) == nil {
+		if b.member.Delay.Swap(&why) == nil {
 			b.log.Warn(why)
 		}
 		b.logs.ApplyRetention()

@@ -24,7 +24,7 @@ type reads struct {
 // the active controller.
 func (rs reads) Read(ctx context.Context, o *controllerpb.ReadOptions) (*image.Image, error) {
 	if o == nil || o.MinOffset == nil {
-		return rs.b.present(), nil
+		return rs.b.member.Present(), nil
 	}
 	return rs.b.applied.WaitOffset(ctx, image.MetadataOffset(o.GetMinOffset()))
 }
@@ -39,7 +39,7 @@ func (rs reads) ReadAt(ctx context.Context, offset image.MetadataOffset) (*image
 		return nil, err
 	}
 	if err != nil {
-		im = rs.b.present()
+		im = rs.b.member.Present()
 	}
 	if im.Offset() != offset {
 		return nil, client.RefusalStatus(codes.OutOfRange, &controllerpb.RefusalDetail{Error: &controllerpb.Error{
@@ -57,11 +57,11 @@ func (rs reads) LastHeartbeat(image.BrokerID) reader.Heartbeat { return reader.N
 // Status returns the state of this broker. It does not wait for anything.
 func (rs reads) Status() *controllerpb.NodeStatusResponse {
 	b := rs.b
-	im := b.present()
+	im := b.member.Present()
 	response := &controllerpb.NodeStatusResponse{
 		ClusterId: b.cfg.ClusterID, NodeId: int32(b.cfg.ID), DirectoryId: b.cfg.DirectoryID.Bytes(),
-		Roles: []string{"broker"}, State: b.lifecycle.View().State.String(),
-		ActiveController: b.follower.ActiveController(), Listeners: b.cfg.Protection,
+		Roles: []string{"broker"}, State: b.member.Lifecycle.View().State.String(),
+		ActiveController: b.member.Follower.ActiveController(), Listeners: b.cfg.Protection,
 		MetadataOffset: int64(im.Offset()), Chain: uint64(im.Chain()), LastContactMs: -1,
 		Lineage: int32(im.Lineage().Number), LineageUnconfirmed: im.Lineage().IsUnconfirmed(),
 	}

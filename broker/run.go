@@ -4,9 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 
-	"github.com/quorate/quorate/broker/metadata"
+	"github.com/quorate/quorate/broker/lifecycle"
+	"github.com/quorate/quorate/broker/log"
+	"github.com/quorate/quorate/broker/replicas"
+	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/engine"
+	"github.com/quorate/quorate/internal/stopkind"
+	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
 // Run runs the broker until it has stopped. When ctx ends or [Broker.Shutdown] is called, the broker does a controlled
@@ -21,190 +26,154 @@ func (b *Broker) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := b.prepare(); err != nil {
+	s := &service{b: b, listeners: ls}
+	err = b.member.Run(ctx, s, hostedReplicas{b.replicas}, b.logs)
+	if !s.started {
 		return errors.Join(err, ls.close())
 	}
-	s := b.start(ctx, ls.grpc)
-	b.attend(ctx, s, ls)
-	return b.stop(s, ls)
-}
-
-// prepare reads what the previous process left in the data directory: the applied metadata position, the way it ended,
-// and the list of logs. It does not open the logs.
-func (b *Broker) prepare() error {
-	kept, err := b.kept.Load()
-	if err != nil {
-		return err
-	}
-	b.replicas.LoadUsedLogs()
-	b.keptAt.Store(&kept)
-	if kept.Offset >= 0 { // an operator who removes the position releases the broker from its quorum too
-		b.quorum.Load()
-	}
-	if b.stopped, err = b.logs.Start(b.incarnation); err != nil {
-		return err
-	}
-	list, err := b.logs.Scan()
-	if err != nil {
-		return err
-	}
-	b.onDisk, b.unwritten = liveLogs(list), unwrittenLogs(list, b.stopped)
-	b.log.Info("broker starts", "incarnationId", b.incarnation.String(), "stopKind", b.stopped.Kind.String(),
-		"previousBrokerEpoch", b.stopped.PreviousBrokerEpoch, "keptLineage", int32(kept.Lineage), "keptOffset", kept.Offset, "logs", len(b.onDisk))
-	return nil
-}
-
-// stages contains the groups of goroutines that the broker runs.
-type stages struct {
-	ended    <-chan struct{} // the lifecycle is SHUTTING_DOWN
-	life     *stage
-	groups   *stage // the coordinators of groups
-	clients  *stage // the client listeners
-	metadata *stage // metadata follower, replicas, writes of the applied position
-	work     *stage // lag checks, deletion reports, repairs, producer ids
-	fetches  *stage // replica fetches as leader and follower; the GRPC listener
-	alter    *stage
-	logs     *stage
-}
-
-// start starts the goroutines that run before the logs are opened: they follow the metadata log and register the
-// broker.
-func (b *Broker) start(ctx context.Context, grpcLn net.Listener) *stages {
-	s := &stages{
-		life: newStage(ctx), groups: newStage(ctx), clients: newStage(ctx), metadata: newStage(ctx), work: newStage(ctx),
-		fetches: newStage(ctx), alter: newStage(ctx), logs: newStage(ctx),
-	}
-	if grpcLn != nil {
-		s.fetches.run(func(ctx context.Context) {
-			if err := b.server.run(ctx, grpcLn); err != nil {
-				b.fail("GRPC listener", err)
-			}
-		})
-	}
-	s.metadata.run(func(ctx context.Context) {
-		if err := b.follower.Run(ctx, *b.keptAt.Load()); err != nil {
-			b.fail("metadata", err)
-		}
-	})
-	s.metadata.run(b.kept.Run)
-	s.metadata.run(b.quorum.Run)
-	ended := make(chan struct{})
-	s.ended = ended
-	s.life.run(func(context.Context) {
-		defer close(ended)
-		b.lifecycle.Run(ctx)
-	})
-	return s
-}
-
-// attend starts the remaining services when the broker is registered and its logs are recovered. It returns when the
-// lifecycle has ended.
-func (b *Broker) attend(ctx context.Context, s *stages, ls listeners) {
-	recovery, begun, failed := b.recovery.Done(), b.begun.Done(), b.failed.Done()
-	for {
-		select {
-		case <-recovery:
-			recovery = nil
-			s.metadata.run(func(ctx context.Context) {
-				if err := b.replicas.Run(ctx, b.newest, b.begun.Fire); err != nil && ctx.Err() == nil {
-					b.fail("recovery", err)
-				}
-			})
-		case <-begun:
-			begun = nil
-			b.serve(s, ls)
-		case <-failed:
-			failed = nil
-			err := b.firstFailure()
-			b.log.Error("the broker stops because of a failure", "error", err)
-			if errors.Is(err, metadata.ErrNewLineage) { // the broker no longer applies metadata, so it cannot hand over leaderships
-				b.lifecycle.Stop()
-			} else {
-				b.lifecycle.Shutdown()
-			}
-		case <-s.ended:
-			return
-		}
-	}
-}
-
-// serve starts the services that need the first applied image. Then it requests that the controller unfences the
-// broker. So the broker already serves requests when it is unfenced.
-func (b *Broker) serve(s *stages, ls listeners) {
-	s.logs.run(func(ctx context.Context) {
-		if err := b.logs.Run(ctx); err != nil {
-			b.fail("log directory", err)
-		}
-	})
-	s.logs.run(b.logs.RunCleaner)
-	s.logs.run(b.logs.RunScrubber)
-	s.alter.run(b.alter.Run)
-	s.work.run(b.replicas.CheckLags)
-	s.work.run(b.producerIDs.run)
-	s.work.run(func(ctx context.Context) { b.replicas.ReportDeletions(ctx, b.reportDeletions) })
-	s.work.run(func(ctx context.Context) { b.replicas.ReportLogEnds(ctx, b.reportLogEnds) })
-	s.groups.run(b.coordinate)
-	s.groups.run(func(ctx context.Context) { b.transactions.EndLostTransactions(ctx, b.applied.Watch) })
-	s.clients.run(func(ctx context.Context) {
-		if err := b.kafka.Run(ctx, ls.clients...); err != nil {
-			b.fail("client listener", err)
-		}
-	})
-	b.serving.Store(true)
-	s.work.run(func(ctx context.Context) {
-		if b.awaitRoom(ctx) {
-			s.work.run(func(ctx context.Context) { b.replicas.Repair(ctx, b.grpc.broker) })
-			b.replicas.AwaitDamageReport(ctx)
-			s.fetches.run(b.replicas.Fetch)
-			b.lifecycle.Serving()
-		}
-	})
-}
-
-// stop stops all stages in order. The coordinators stop first, so that no request of a client waits for a consumer
-// group. The Kafka server stops before the metadata stream, because the broker must apply
-// metadata as long as it serves clients (KAFKA-14296). Then all users of the logs stop, and then the logs. Last, the
-// broker writes the marker of a clean shutdown.
-func (b *Broker) stop(s *stages, ls listeners) error {
-	b.server.setReady(false)
-	s.groups.stop()
-	s.clients.stop()
-	if !b.serving.Load() {
-		_ = ls.closeClients()
-	}
-	s.metadata.stop()
-	b.kept.Flush() // write the position of the last applied image
-	s.work.stop()
-	b.replicas.StopServing()
-	s.fetches.stop()
-	b.replicas.Close()
-	s.alter.stop()
-	s.logs.stop()
-	s.life.stop()
-	b.env.At("broker.stop.before-logs-closed")
-	if err := b.logs.Shutdown(b.epoch()); err != nil {
-		b.fail("close the logs", err)
-	}
-	err := b.firstFailure()
-	b.log.Info("broker stopped", "brokerEpoch", b.epoch(), "error", err)
 	return err
 }
 
-func (b *Broker) firstFailure() error {
-	b.failure.Lock()
-	defer b.failure.Unlock()
-	return b.failure.err
+// hostedReplicas implements [engine.Replicas].
+type hostedReplicas struct{ *replicas.Manager }
+
+func (r hostedReplicas) ReportLogEnds(ctx context.Context, send engine.SendLogEnds) {
+	r.Manager.ReportLogEnds(ctx, send)
+}
+
+// service implements [engine.Service]: it starts and stops what only a Kafka broker has.
+type service struct {
+	b                *Broker
+	listeners        listeners
+	started, serving bool
+
+	groups  *engine.Stage // the coordinators of groups
+	clients *engine.Stage // the client listeners
+	work    *engine.Stage // repairs, producer ids
+	fetches *engine.Stage // replica fetches as leader and follower; the GRPC listener
+	logs    *engine.Stage
+}
+
+func (s *service) Open(incarnation image.UUID) (engine.Found, error) {
+	stop, err := s.b.logs.Start(incarnation)
+	if err != nil {
+		return engine.Found{}, err
+	}
+	list, err := s.b.logs.Scan()
+	if err != nil {
+		return engine.Found{}, err
+	}
+	onDisk, unwritten := liveLogs(list), unwrittenLogs(list, stop)
+	return engine.Found{Stop: stopkind.Stop(stop), Logs: len(onDisk), Has: func(im *image.Image, id image.PartitionID) bool {
+		_, ok := onDisk[id]
+		if t, exists := im.TopicByID(id.Topic); exists && !ok {
+			ok = unwritten[log.Name{Topic: t.Name(), Partition: id.Partition}]
+		}
+		return ok
+	}}, nil
+}
+
+// unwrittenLogs returns the logs whose topic id has not reached the disk. A topic id is synced only before the first record
+// is written. So these logs never had records, and they do not count as lost. Only a crash of the machine can remove the
+// whole file. Without such a crash, something else has emptied the directory.
+func unwrittenLogs(list []log.OnDisk, stop log.Stop) map[log.Name]bool {
+	crashed := stop.Kind == metadatapb.StopKind_STOP_KIND_MACHINE_CRASH
+	names := make(map[log.Name]bool)
+	for _, d := range list {
+		if d.State == log.DirLive && (d.Unwritten || crashed && d.Empty) {
+			names[d.Name] = true
+		}
+	}
+	return names
+}
+
+// liveLogs returns the logs in a directory that are in use and have a topic id. It omits logs that are being deleted
+// and stray logs.
+func liveLogs(list []log.OnDisk) map[image.PartitionID]struct{} {
+	out := make(map[image.PartitionID]struct{}, len(list))
+	for _, d := range list {
+		if d.State == log.DirLive && !d.TopicID.IsZero() {
+			out[replicas.PartitionOf(d)] = struct{}{}
+		}
+	}
+	return out
+}
+
+func (s *service) Start(ctx context.Context) {
+	s.started = true
+	s.groups, s.clients, s.work = engine.NewStage(ctx), engine.NewStage(ctx), engine.NewStage(ctx)
+	s.fetches, s.logs = engine.NewStage(ctx), engine.NewStage(ctx)
+	if s.listeners.grpc == nil {
+		return
+	}
+	s.fetches.Run(func(ctx context.Context) {
+		if err := s.b.server.run(ctx, s.listeners.grpc); err != nil {
+			s.b.member.Fail("GRPC listener", err)
+		}
+	})
+}
+
+func (s *service) Entered(state lifecycle.State) { s.b.server.setReady(state == lifecycle.Running) }
+
+func (s *service) Serve(ready func()) {
+	b := s.b
+	s.serving = true
+	s.logs.Run(func(ctx context.Context) {
+		if err := b.logs.Run(ctx); err != nil {
+			b.member.Fail("log directory", err)
+		}
+	})
+	s.logs.Run(b.logs.RunCleaner)
+	s.logs.Run(b.logs.RunScrubber)
+	s.work.Run(b.producerIDs.run)
+	s.groups.Run(b.coordinate)
+	s.groups.Run(func(ctx context.Context) { b.transactions.EndLostTransactions(ctx, b.applied.Watch) })
+	s.clients.Run(func(ctx context.Context) {
+		if err := b.kafka.Run(ctx, s.listeners.clients...); err != nil {
+			b.member.Fail("client listener", err)
+		}
+	})
+	s.work.Run(func(ctx context.Context) {
+		if b.awaitRoom(ctx) {
+			s.work.Run(func(ctx context.Context) { b.replicas.Repair(ctx, b.grpc.broker) })
+			b.replicas.AwaitDamageReport(ctx)
+			s.fetches.Run(b.replicas.Fetch)
+			ready()
+		}
+	})
+}
+
+// StopClients stops the coordinators first, so that no request of a client waits for a consumer group.
+func (s *service) StopClients() {
+	s.b.server.setReady(false)
+	s.groups.Stop()
+	s.clients.Stop()
+	if !s.serving {
+		_ = s.listeners.closeClients()
+	}
+}
+
+func (s *service) StopReplication() {
+	s.work.Stop()
+	s.b.replicas.StopServing()
+	s.fetches.Stop()
+}
+
+func (s *service) Close(epoch image.BrokerEpoch) error {
+	s.logs.Stop()
+	s.b.env.At("broker.stop.before-logs-closed")
+	return s.b.logs.Shutdown(epoch)
 }
 
 // Shutdown requests a controlled shutdown and waits until Run has returned. If ctx ends first, the broker stops without
 // waiting for the controller.
 func (b *Broker) Shutdown(ctx context.Context) error {
-	b.lifecycle.Shutdown()
+	b.member.Lifecycle.Shutdown()
 	select {
 	case <-b.done:
 		return nil
 	case <-ctx.Done():
-		b.lifecycle.Stop()
+		b.member.Lifecycle.Stop()
 	}
 	<-b.done
 	return fmt.Errorf("broker: stopped without the controller's leave: %w", context.Cause(ctx))

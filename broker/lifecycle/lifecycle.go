@@ -70,6 +70,7 @@ type Lifecycle struct {
 	published atomic.Pointer[View]
 
 	canCheck, ready, stopAsked, stopNow Signal
+	beat                                chan struct{} // has room for one element
 	failures                            *loglimit.Logger
 }
 
@@ -105,6 +106,7 @@ func New(cfg Config, in Callbacks, now func() time.Time, log *slog.Logger) *Life
 		in: in, log: log, now: now, failures: loglimit.New(log, now, failureLogInterval),
 		lc:       newMachine(cfg.HeartbeatInterval),
 		canCheck: NewSignal(), ready: NewSignal(), stopAsked: NewSignal(), stopNow: NewSignal(),
+		beat: make(chan struct{}, 1),
 	}
 	ll.published.Store(&View{State: NotRunning, Epoch: image.NoBrokerEpoch, registrationOffset: image.NoOffset, Fenced: true})
 	return ll
@@ -119,6 +121,14 @@ func (ll *Lifecycle) IsRegistering() bool { return ll.canCheck.sent.Err() != nil
 // Serving must be called when the broker can serve requests. The next heartbeat then requests that the broker is
 // unfenced.
 func (ll *Lifecycle) Serving() { ll.ready.Fire() }
+
+// Heartbeat makes a running broker send its next heartbeat now, unless the last request has failed. It does not block.
+func (ll *Lifecycle) Heartbeat() {
+	select {
+	case ll.beat <- struct{}{}:
+	default:
+	}
+}
 
 // Shutdown starts a controlled shutdown.
 func (ll *Lifecycle) Shutdown() { ll.stopAsked.Fire() }
@@ -183,6 +193,8 @@ func (ll *Lifecycle) Run(ctx context.Context) {
 			carry(ll.lc.onStopNow())
 		case <-ll.stopNow.Done():
 			carry(ll.lc.onStopNow())
+		case <-ll.beat:
+			carry(ll.lc.onHeartbeatAsked())
 		case <-timer.C:
 			carry(ll.lc.onTimer())
 		case r := <-results:

@@ -132,6 +132,15 @@ func (lc *machine) onCheckable() effects {
 // onTimer is called when it is time to send the scheduled request.
 func (lc *machine) onTimer() effects { return lc.sendNow() }
 
+// onHeartbeatAsked is called when the controller should receive the applied offset before the next regular heartbeat. The
+// pause after a failure is not shortened. In state RECOVERY, the heartbeat that unfences the broker may be in flight.
+func (lc *machine) onHeartbeatAsked() effects {
+	if lc.state != Running && lc.state != Recovery || lc.failures > 0 {
+		return lc.stay()
+	}
+	return lc.sendNow()
+}
+
 // onRegistered is called when the controller has accepted the registration.
 func (lc *machine) onRegistered(epoch image.BrokerEpoch, offset image.MetadataOffset) effects {
 	lc.succeeded()

@@ -59,7 +59,7 @@ func (s *State) installISR(p *image.Partition, newEpoch bool) ISR {
 // assign installs the replicas of a partition record. A new follower starts without a known log end offset. The state
 // of the other followers is kept.
 func (s *State) assign(f *Facts, p *image.Partition) {
-	followers := make([]Follower, 0, len(p.Replicas))
+	followers := make([]Follower, 0, max(0, len(p.Replicas)-1))
 	for _, id := range p.Replicas {
 		if id == f.Self {
 			continue

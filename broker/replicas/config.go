@@ -3,7 +3,6 @@ package replicas
 import (
 	"context"
 	"log/slog"
-	"path/filepath"
 	"time"
 
 	"github.com/quorate/quorate/alterpartition"
@@ -11,6 +10,7 @@ import (
 	"github.com/quorate/quorate/broker/metadata"
 	"github.com/quorate/quorate/broker/replica"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/internal/settings"
@@ -64,14 +64,17 @@ type Config struct {
 // New returns a Manager. It does not open any log.
 func New(cfg Config) (*Manager, error) {
 	rs := &Manager{
-		self: cfg.ID, base: cfg.Log, settings: cfg.Settings, at: cfg.Env.At, kept: cfg.Position, applied: cfg.Applied,
-		used: newUsedLogs(cfg.Env, cfg.LogDir, cfg.DirectoryID, cfg.Logger), registeredIn: cfg.RegisteredIn, reportLost: cfg.ReportLost,
-		metrics: newMetrics(), log: cfg.Logger, deletions: newDeletions(), fail: cfg.Fail,
+		self: cfg.ID, base: cfg.Log, settings: cfg.Settings, applied: cfg.Applied, metrics: newMetrics(), log: cfg.Logger,
 		damaged: newDamagedLogs(), dialer: replica.GRPC(cfg.Env.Network, cfg.TLS),
-		hosted: make(map[image.PartitionID]*Replica), offline: make(map[image.PartitionID]error),
 	}
-	rs.reportUnsynced = cfg.ReportUnsynced
-	rs.taken.Store(image.Empty())
+	rs.host = engine.NewHost(engine.HostConfig{
+		ID: cfg.ID, DirectoryID: cfg.DirectoryID, Dir: cfg.LogDir, LagTimeMax: cfg.LagTimeMax, Workers: applyWorkers,
+		Env: cfg.Env, Logger: cfg.Logger, Metrics: rs.metrics.host,
+		Links: engine.Links{
+			Received: cfg.Received, Applied: cfg.Applied, Position: cfg.Position, Epoch: cfg.Epoch, RegisteredIn: cfg.RegisteredIn,
+			Submit: cfg.Submit, ReportLost: cfg.ReportLost, ReportUnsynced: cfg.ReportUnsynced, Fail: cfg.Fail,
+		},
+	}, storage{rs})
 	logs := cfg.Logs
 	logs.Dir, logs.Log, logs.StrayDelay = cfg.LogDir, cfg.Log, cfg.StrayDelay
 	logs.OnFailure = func(name log.Name, err error) { cfg.Fail("log "+name.String(), err) }
@@ -86,12 +89,11 @@ func New(cfg Config) (*Manager, error) {
 	}
 	rs.fetcher, rs.fetches = fetches, fetches
 	rs.deps = &deps{
-		self: cfg.ID, lagTimeMax: cfg.LagTimeMax, epoch: cfg.Epoch, brokers: cfg.Received.Image, now: cfg.Env.Now, submit: cfg.Submit,
+		self: cfg.ID, epoch: cfg.Epoch, brokers: cfg.Received.Image, now: cfg.Env.Now,
 		changed:  func(id image.PartitionID) { cfg.Changed(id); fetches.changed(id) },
 		appended: fetches.changed, refresh: fetches.manager.Refresh,
 		metrics: rs.metrics, slog: cfg.Logger,
 	}
-	rs.deps.doubts.files, rs.deps.doubts.path = cfg.Env.FS, filepath.Join(cfg.LogDir, doubtsFile)
 	return rs, nil
 }
 
@@ -99,15 +101,15 @@ func New(cfg Config) (*Manager, error) {
 func (rs *Manager) Logs() *log.Manager { return rs.logManager }
 
 // LoadUsedLogs reads the list of the logs that this broker has ever used as leader or follower.
-func (rs *Manager) LoadUsedLogs() { rs.used.load() }
+func (rs *Manager) LoadUsedLogs() { rs.host.LoadUsedLogs() }
 
 // NeverUsed reports whether this broker's replica of a partition has certainly never been leader or follower. If the
 // log of such a replica is missing, no records were lost. The parameter lineage is the [image.LineageNumber] of the
 // metadata image in which the caller found the replica.
 func (rs *Manager) NeverUsed(lineage image.LineageNumber, id image.PartitionID) bool {
-	return rs.used.neverUsed(lineage, id)
+	return rs.host.NeverUsed(lineage, id)
 }
 
 // StopFollowing must be called when the broker starts to shut down. When this broker then loses a leadership, it does
 // not start to fetch the partition from the new leader.
-func (rs *Manager) StopFollowing() { rs.stopping.Store(true) }
+func (rs *Manager) StopFollowing() { rs.host.StopFollowing() }

@@ -10,8 +10,8 @@ import (
 // DeleteRecords returns the offset that [Replica.LowWatermark] reaches when all in-sync replicas have deleted the
 // records. The records stay deleted after a restart only if [Manager.SaveLogStarts] is called afterwards.
 func (r *Replica) DeleteRecords(offset int64) (int64, error) {
-	r.changing.Lock()
-	defer r.changing.Unlock()
+	r.p.Changing.Lock()
+	defer r.p.Changing.Unlock()
 	if !r.Leads() {
 		return 0, kerr.NotLeaderForPartition
 	}
@@ -30,12 +30,12 @@ func (r *Replica) DeleteRecords(offset int64) (int64, error) {
 
 // LowWatermark returns the smallest log start offset of the in-sync replicas. Only the leader knows it.
 func (r *Replica) LowWatermark() (int64, error) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	if r.st.Role != partition.RoleLeader {
+	r.p.Mu.RLock()
+	defer r.p.Mu.RUnlock()
+	if r.p.State.Role != partition.RoleLeader {
 		return 0, kerr.NotLeaderForPartition
 	}
-	return r.st.LowWatermark(r.deps.self, r.partitionLog.Bounds().Start), nil
+	return r.p.State.LowWatermark(r.deps.self, r.partitionLog.Bounds().Start), nil
 }
 
 // SaveLogStarts writes the log start offsets of all logs to the disk.

@@ -110,11 +110,9 @@ func (rs *Manager) unreadable(max int) (out []*brokerpb.HeldReplica) {
 			reasons[r.id] = r.damage().String()
 		}
 	}
-	rs.mu.RLock()
-	for id, err := range rs.offline {
+	for id, err := range rs.host.Offline() {
 		reasons[id] = fmt.Sprintf("broker %v cannot open the log: %v", rs.self, err)
 	}
-	rs.mu.RUnlock()
 	for _, id := range slices.SortedFunc(maps.Keys(reasons), image.PartitionID.Compare) {
 		if topic, ok := im.TopicByID(id.Topic); ok && len(out) < max {
 			h := rs.describe(id)
@@ -134,19 +132,19 @@ func (r *Replica) Size() (bytes, lag int64) {
 // describe writes the replica's role and the state of its log into h. The log start offset, the high watermark and the
 // log end offset are read at the same time. The log's size and times may be slightly newer.
 func (r *Replica) describe(h *brokerpb.HeldReplica) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
+	r.p.Mu.RLock()
+	defer r.p.Mu.RUnlock()
 	h.Role = brokerpb.ReplicaRole_REPLICA_ROLE_FOLLOWER
-	if r.st.Role == partition.RoleLeader {
+	if r.p.State.Role == partition.RoleLeader {
 		h.Role = brokerpb.ReplicaRole_REPLICA_ROLE_LEADER
 	}
-	h.LeaderEpoch = int32(r.st.LeaderEpoch)
+	h.LeaderEpoch = int32(r.p.State.LeaderEpoch)
 	h.LogStartOffset, h.HighWatermark, h.LogEndOffset = r.partitionLog.Offsets()
 	if epoch, ok := r.partitionLog.LastRecordEpoch(); ok {
 		last := int32(epoch)
 		h.LastEpoch = &last
 	}
-	h.LogEnd = r.logEnd()
+	h.LogEnd = r.p.LogEnd()
 	h.SizeBytes = r.partitionLog.Size()
 	grown := r.partitionLog.LastGrown()
 	h.IdleMs, h.LastGrownMs = r.deps.now().Sub(grown).Milliseconds(), grown.UnixMilli()

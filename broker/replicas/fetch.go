@@ -12,8 +12,38 @@ import (
 	"github.com/quorate/quorate/broker/partition"
 	"github.com/quorate/quorate/broker/replica"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/engine"
 	brokerpb "github.com/quorate/quorate/proto/broker/v1"
 )
+
+// fetches starts and stops copying the partitions that this broker follows.
+type fetches interface {
+	// remove stops fetching partitions. When it returns, no fetch uses the logs of these partitions any more.
+	remove([]image.PartitionID)
+	// add starts to fetch partitions, each from the end of its log.
+	add([]fetchOrder)
+	// failures returns the partitions whose fetches fail repeatedly, at most max of them.
+	failures(max int) []replica.Failure
+}
+
+// fetchOrder describes a replica to copy and the leader from which to fetch its records.
+type fetchOrder struct {
+	replica *Replica
+	leader  image.BrokerID
+	address string // address of the leader's GRPC listener
+	epoch   image.LeaderEpoch
+}
+
+// orderFor returns the leader from which to fetch a partition, and its address. ok is false if the metadata has no
+// address for the leader. The partition is then not fetched until its leader epoch changes.
+func orderFor(im *image.Image, f engine.Fetch) (fetchOrder, bool) {
+	b, ok := im.Broker(f.Leader)
+	if !ok {
+		return fetchOrder{}, false
+	}
+	address := b.Address("GRPC")
+	return fetchOrder{replica: replicaOf(f.Partition), leader: f.Leader, address: address, epoch: f.Epoch}, address != ""
+}
 
 // fetcher copies records between brokers. server sends them to the followers of this broker, and manager fetches them
 // from the leaders that this broker follows.
@@ -69,9 +99,9 @@ type followedLog struct {
 // change calls f to change the log, if the replica still follows in the epoch of fl. The replica cannot become the
 // leader until f has returned.
 func (fl followedLog) change(f func(*log.Log) error) error {
-	fl.r.changing.Lock()
-	defer fl.r.changing.Unlock()
-	if st := fl.r.state(); st.Role != partition.RoleFollower || st.LeaderEpoch != fl.epoch {
+	fl.r.p.Changing.Lock()
+	defer fl.r.p.Changing.Unlock()
+	if !fl.r.p.Is(partition.RoleFollower, fl.epoch) {
 		return errNotFollowing
 	}
 	return f(fl.r.partitionLog)

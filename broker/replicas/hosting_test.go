@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -17,6 +19,7 @@ import (
 	"github.com/quorate/quorate/broker/replica"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
+	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
 // fakeFetches records the orders of the manager.
@@ -58,36 +61,23 @@ func newHosting(t *testing.T, dir string) *hosting { return newHostingIn(t, env.
 func newHostingIn(t *testing.T, e *env.Env, dir string) *hosting {
 	t.Helper()
 	h := &hosting{fetched: &fakeFetches{}, dir: dir}
-	logger := slog.New(slog.DiscardHandler)
-	h.Manager = &Manager{
-		self: 1, base: log.DefaultLogConfig(), kept: metadata.NewAppliedPosition(e, dir, logger), used: newUsedLogs(e, dir, image.UUID{7}, logger), applied: metadata.NewCell(),
-		metrics: newMetrics(), log: logger, deletions: newDeletions(), damaged: newDamagedLogs(), fetches: h.fetched, at: e.At,
-		fail:   func(what string, err error) { h.failures = append(h.failures, what+": "+err.Error()) },
-		hosted: make(map[image.PartitionID]*Replica), offline: make(map[image.PartitionID]error),
-	}
-	h.reportLost = func(_ context.Context, damaged map[image.PartitionID]bool) error {
-		for id := range damaged {
-			h.reportedLost = append(h.reportedLost, id)
-		}
-		return nil
-	}
-	h.taken.Store(image.Empty())
-	cfg := log.DefaultConfig(dir)
-	cfg.OnRemoved, cfg.OnDamage = h.removed, h.damaged.changed
-	logs, err := log.NewManager(e, logger, cfg)
+	logger, applied := slog.New(slog.DiscardHandler), metadata.NewCell()
+	var err error
+	h.Manager, err = New(Config{
+		ID: 1, DirectoryID: image.UUID{7}, LogDir: dir, Log: log.DefaultLogConfig(), Logs: log.DefaultConfig(dir), StrayDelay: log.DefaultConfig(dir).StrayDelay,
+		LagTimeMax: 30 * time.Second, Env: e, Logger: logger, Received: applied, Applied: applied, Position: metadata.NewAppliedPosition(e, dir, logger),
+		Epoch: func() image.BrokerEpoch { return 5 }, Submit: h.submit, Changed: func(image.PartitionID) {},
+		Fail: func(what string, err error) { h.failures = append(h.failures, what+": "+err.Error()) },
+		ReportLost: func(_ context.Context, damaged map[image.PartitionID]bool) error {
+			h.reportedLost = slices.AppendSeq(h.reportedLost, maps.Keys(damaged))
+			return nil
+		},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.logManager = logs
-	h.deps = &deps{
-		self: 1, lagTimeMax: 30 * time.Second, epoch: func() image.BrokerEpoch { return 5 },
-		brokers: h.applied.Image, now: e.Now,
-		submit:  h.submit,
-		changed: func(image.PartitionID) {}, appended: func(image.PartitionID) {}, refresh: func(image.PartitionID) {},
-		metrics: h.metrics, slog: logger,
-	}
-	h.deps.doubts.files, h.deps.doubts.path = e.FS, dir+"/"+doubtsFile
-	if _, err := logs.Start(image.UUID{1}); err != nil {
+	h.fetches, h.deps.refresh = h.fetched, func(image.PartitionID) {}
+	if _, err := h.logManager.Start(image.UUID{1}); err != nil {
 		t.Fatal(err)
 	}
 	return h
@@ -109,7 +99,7 @@ func (h *hosting) proposals() int {
 
 func (h *hosting) start(t *testing.T, im *image.Image) {
 	t.Helper()
-	if err := h.begin(t.Context(), im); err != nil {
+	if err := h.host.Begin(t.Context(), im); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -130,4 +120,20 @@ func appendOne(t *testing.T, r *Replica, acks int16) kafka.AppendResult {
 		t.Fatal(err)
 	}
 	return a
+}
+
+func (h *hosting) apply(im *image.Image) { h.host.Apply(context.Background(), im) }
+
+// holds reports whether the broker has data of topic n.
+func (h *hosting) holds(n byte) bool {
+	return h.HoldsAny([]image.TopicID{metadatatest.TopicID(n)}, make(chan struct{}))
+}
+
+// report returns the numbers of deleted and failed topics that the broker reports if the metadata is im.
+func (h *hosting) report(im *image.Image) (deleted, failed int) {
+	h.host.ReportDeletionsOnce(context.Background(), im, func(_ context.Context, r *controllerpb.ReportDeletionsRequest) (*controllerpb.ReportDeletionsResponse, error) {
+		deleted, failed = len(r.GetDeleted()), len(r.GetFailed())
+		return &controllerpb.ReportDeletionsResponse{}, nil
+	})
+	return deleted, failed
 }

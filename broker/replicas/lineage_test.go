@@ -1,7 +1,6 @@
 package replicas
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -9,7 +8,6 @@ import (
 	"github.com/quorate/quorate/broker/log/logtest"
 	"github.com/quorate/quorate/broker/metadata/metadatatest"
 	"github.com/quorate/quorate/fsm/image"
-	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
@@ -33,7 +31,7 @@ func TestNothingIsDeletedInAnUnconfirmedLineage(t *testing.T) {
 	past.Put(metadatatest.BrokerRecord(1, 5), metadatatest.TopicRecord("gone", 1), metadatatest.PartitionRecord(1, 0, 1, 1), metadatatest.TopicRecord("kept", 3), metadatatest.PartitionRecord(3, 0, 1, 1), metadatatest.LineageRecord(1))
 	h.apply(past.Image)
 	h.apply(past.Put(metadatatest.RemoveTopicRecord(1)))
-	if _, err := h.compare(past.Image); err != nil {
+	if _, err := h.host.Compare(past.Image); err != nil {
 		t.Fatal(err)
 	}
 	if removed := h.logManager.RemoveRenamed(t.Context()); len(removed) > 0 {
@@ -76,18 +74,11 @@ func TestDeferredDeletionsAreNotReported(t *testing.T) {
 	past.Put(metadatatest.BrokerRecord(1, 5), metadatatest.TopicRecord("gone", 1), metadatatest.PartitionRecord(1, 0, 1, 1), metadatatest.LineageRecord(1))
 	h = newHosting(t, dir)
 	h.start(t, past.Put(metadatatest.RemoveTopicRecord(1)))
-	reported := func() (n int) {
-		h.report(t.Context(), h.applied.Image(), func(_ context.Context, r *controllerpb.ReportDeletionsRequest) (*controllerpb.ReportDeletionsResponse, error) {
-			n += len(r.GetDeleted())
-			return &controllerpb.ReportDeletionsResponse{}, nil
-		})
-		return n
-	}
 	hasData := func() bool {
 		_, changed := h.applied.Watch()
 		return h.HoldsAny([]image.TopicID{metadatatest.TopicID(1)}, changed)
 	}
-	if n := reported(); n > 0 || !hasData() {
+	if n, _ := h.report(h.applied.Image()); n > 0 || !hasData() {
 		t.Errorf("unconfirmed: %d reported, data exists %v", n, hasData())
 	}
 
@@ -95,7 +86,7 @@ func TestDeferredDeletionsAreNotReported(t *testing.T) {
 	for _, r := range h.logManager.RemoveRenamed(t.Context()) {
 		h.removed(r)
 	}
-	if n := reported(); n != 1 || hasData() || len(logtest.Dirs(t, dir)) > 0 {
+	if n, _ := h.report(h.applied.Image()); n != 1 || hasData() || len(logtest.Dirs(t, dir)) > 0 {
 		t.Errorf("confirmed: %d reported, data exists %v, %v", n, hasData(), logtest.Dirs(t, dir))
 	}
 }

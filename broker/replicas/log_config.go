@@ -4,6 +4,7 @@ import (
 	"math"
 	"strings"
 	"time"
+	"weak"
 
 	"github.com/quorate/quorate/broker/log"
 	"github.com/quorate/quorate/broker/recordbatch"
@@ -82,4 +83,26 @@ func compression(v *settings.Values) (recompress bool, codec recordbatch.Codec, 
 		return true, recordbatch.CodecZstd, int(v.Int("compression.zstd.level"))
 	}
 	return false, recordbatch.CodecNone, 0
+}
+
+// topicConfig is the settings of a topic's logs in one image.
+type topicConfig struct {
+	im     weak.Pointer[image.Image]
+	topic  string
+	config log.LogConfig
+}
+
+// configOf returns the settings of a topic's logs. Callers ask for one partition after the other, so it caches the last
+// result.
+func (rs *Manager) configOf(im *image.Image, topic string) log.LogConfig {
+	if last := rs.lastConfig.Load(); last != nil && last.im.Value() == im && last.topic == topic {
+		return last.config
+	}
+	c, err := logConfig(im, topic, rs.base, rs.settings)
+	if err != nil {
+		rs.log.Error("unreadable topic setting", "topic", topic, "error", err)
+	}
+	c.KeepDamagedEnd = im.Feature(image.FeatureMetadataVersion) >= image.DurabilityMetadataVersion
+	rs.lastConfig.Store(&topicConfig{weak.Make(im), topic, c})
+	return c
 }

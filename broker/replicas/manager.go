@@ -2,9 +2,7 @@ package replicas
 
 import (
 	"context"
-	"errors"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +14,7 @@ import (
 	"github.com/quorate/quorate/broker/partition"
 	"github.com/quorate/quorate/broker/replica"
 	"github.com/quorate/quorate/fsm/image"
-	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/settings"
 )
 
@@ -24,69 +22,45 @@ import (
 // metadata. All other methods may be called from any goroutine.
 type Manager struct {
 	self image.BrokerID
+	// host decides what happens to the replicas, and calls [storage] for their logs.
+	host *engine.Host
 	base log.LogConfig
 	// settings returns the values in the broker's own configuration file. It may be nil.
 	settings   settings.Lookup
 	logManager *log.Manager
-	at         func(point string) // the environment's hook
 	fetches    fetches
-	// fetcher is the same object as fetches. It is nil in tests that replace fetches.
+	// fetcher is the same object as fetches, unless a test has replaced fetches.
 	fetcher *fetcher
-	kept    *metadata.AppliedPosition
-	used    *usedLogs
 	applied *metadata.Cell
-	// registeredIn returns the lineage of the metadata in which the broker has registered. See [Config].
-	registeredIn func() image.LineageNumber
-	deps         *deps
-	// reportLost reports damaged replicas to the controller as lost. It returns when the metadata no longer contains
-	// them in an ISR or ELR.
-	reportLost func(context.Context, map[image.PartitionID]bool) error
-	// reportUnsynced is [Config].ReportUnsynced.
-	reportUnsynced func(context.Context) error
-	metrics        *metrics
-	log            *slog.Logger
+	deps    *deps
+	metrics *metrics
+	log     *slog.Logger
 
-	// stopping is set when the broker starts to shut down. When the broker then loses a leadership, it does not start
-	// to fetch the partition.
-	stopping atomic.Bool
-	// holding is set while deletions are stopped, because no operator has confirmed the lineage of the metadata yet.
-	holding atomic.Bool
-	// taken is the metadata image that is being applied, or the last one that was applied.
-	taken atomic.Pointer[image.Image]
 	// lastConfig is the last result of configOf.
 	lastConfig atomic.Pointer[topicConfig]
-	// deletions contains the errors of failed removals of deleted topics.
-	deletions *deletions
-	heldNow   heldNow
-	damaged   *damagedLogs
+	damaged    *damagedLogs
 	// dialer opens the connections for repairs.
 	dialer replica.Dialer
-
-	mu     sync.RWMutex
-	hosted map[image.PartitionID]*Replica
-	// fail is called after a disk failure, possibly more than once. It does not block.
-	fail func(what string, err error)
-	// offline contains the replicas whose logs could not be opened, each with the error.
-	offline map[image.PartitionID]error
 }
 
 // Image returns the newest metadata image that this broker has started to apply. If a request is refused because this
 // broker no longer leads a partition, Image already contains the new leader. So a client that then asks for metadata
 // gets the new leader.
-func (rs *Manager) Image() *image.Image { return rs.taken.Load() }
+func (rs *Manager) Image() *image.Image {
+	return rs.host.Image()
+}
 
 // Get returns this broker's replica of a partition. If the replica cannot be used, the error has a Kafka error code for
 // clients.
 func (rs *Manager) Get(id image.PartitionID) (*Replica, error) {
-	rs.mu.RLock()
-	defer rs.mu.RUnlock()
-	if r, ok := rs.hosted[id]; ok {
-		if err := r.partitionLog.Failure(); err != nil {
-			return nil, logError(err)
+	p, err := rs.host.Get(id)
+	if p != nil {
+		r := replicaOf(p)
+		if err = r.partitionLog.Failure(); err == nil {
+			return r, nil
 		}
-		return r, nil
 	}
-	if err, ok := rs.offline[id]; ok {
+	if err != nil {
 		return nil, logError(err)
 	}
 	if _, ok := rs.Image().Partition(id); !ok {
@@ -106,11 +80,10 @@ func (rs *Manager) Lookup(id image.PartitionID) (kafka.Partition, error) {
 
 // Hosted returns all replicas with an open log, in no particular order.
 func (rs *Manager) Hosted() []*Replica {
-	rs.mu.RLock()
-	defer rs.mu.RUnlock()
-	list := make([]*Replica, 0, len(rs.hosted))
-	for _, r := range rs.hosted {
-		list = append(list, r)
+	hosted := rs.host.Hosted()
+	list := make([]*Replica, len(hosted))
+	for i, p := range hosted {
+		list[i] = replicaOf(p)
 	}
 	return list
 }
@@ -121,33 +94,7 @@ func (rs *Manager) Hosted() []*Replica {
 // Run returns [metadata.ErrNewLineage] if an image has another lineage than the metadata in which the broker has
 // registered. A new lineage starts with an offline recovery of the metadata log.
 func (rs *Manager) Run(ctx context.Context, newest *metadata.Cell, begun func()) error {
-	im, changed := newest.Watch()
-	lineage := rs.registeredIn()
-	if err := rs.checkLineage(im, lineage); err != nil {
-		return err
-	}
-	if err := rs.begin(ctx, im); err != nil {
-		return err
-	}
-	begun()
-	comparison := time.NewTicker(compareInterval)
-	defer comparison.Stop()
-	for {
-		select {
-		case <-changed:
-			im, changed = newest.Watch()
-			if err := rs.checkLineage(im, lineage); err != nil {
-				return err
-			}
-			rs.apply(im)
-		case <-comparison.C:
-			if _, err := rs.compare(im); err != nil {
-				rs.log.Error("the disk could not be compared with the metadata", "error", err)
-			}
-		case <-ctx.Done():
-			return nil
-		}
-	}
+	return rs.host.Run(ctx, newest, begun)
 }
 
 // CheckLags proposes to remove followers from the ISR that have fallen behind (Kafka: the isr-expiration task). It
@@ -156,26 +103,12 @@ func (rs *Manager) Run(ctx context.Context, newest *metadata.Cell, begun func())
 // It skips a check that runs too late. The process was paused then and could not receive fetches, so the followers may
 // not have fallen behind.
 func (rs *Manager) CheckLags(ctx context.Context) {
-	interval := rs.deps.lagTimeMax / 2
-	for last := rs.deps.now(); env.Sleep(ctx, interval); {
-		now := rs.deps.now()
-		late := now.Sub(last) > interval+interval/2
-		last = now
-		if late {
-			rs.log.Warn("this process was paused; followers stay in the ISR until the next check", "checkInterval", interval)
-			continue
-		}
-		for _, r := range rs.Hosted() {
-			r.checkLag()
-		}
-	}
+	rs.host.CheckLags(ctx)
 }
 
 // Close ends the use of all replicas. The caller must stop the fetches first.
 func (rs *Manager) Close() {
-	for _, r := range rs.Hosted() {
-		r.remove()
-	}
+	rs.host.Close()
 }
 
 // counts contains the numbers of hosted partitions that the metrics show.
@@ -206,20 +139,14 @@ func (rs *Manager) count() counts {
 			c.underMinISR++
 		}
 	}
-	rs.mu.RLock()
-	defer rs.mu.RUnlock()
-	c.offline = len(rs.offline)
+	c.offline = len(rs.host.Offline())
 	return c
-}
-
-// isStorage reports whether an error is a disk failure.
-func isStorage(err error) bool {
-	var s *log.StorageError
-	return errors.As(err, &s)
 }
 
 // applyWorkers is how many partitions are processed at the same time while an image is applied.
 const applyWorkers = 8
 
-// compareInterval is the time between two comparisons of the disk with the metadata.
-const compareInterval = 5 * time.Minute
+// isAssigned returns a function that reports whether a partition has a replica on this broker, according to the image.
+func (rs *Manager) isAssigned(im *image.Image) func(image.PartitionID) bool {
+	return rs.host.IsAssigned(im)
+}

@@ -20,6 +20,7 @@ import (
 	"github.com/quorate/quorate/broker/metadata/metadatatest"
 	"github.com/quorate/quorate/broker/replica"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
@@ -125,12 +126,11 @@ func TestRecreatedTopicStartsEmpty(t *testing.T) {
 	if p, err := metadata.NewAppliedPosition(env.OS(""), h.dir, h.log).Load(); err != nil || p.Offset != w.Image.Offset() {
 		t.Errorf("stored offset %d, but the deletion is based on %d (%v)", p.Offset, w.Image.Offset(), err)
 	}
-	if h.held()[metadatatest.TopicID(1)].held == false {
+	if !h.holds(1) {
 		t.Error("data of the deleted topic exists, but is not reported as existing")
 	}
 	h.logManager.RemoveRenamed(context.Background())
-	deleted, failed := deletionReport(h.applied.Image(), 1, func(id image.TopicID) holding { return h.held()[id] })
-	if len(deleted) != 1 || failed != nil {
+	if deleted, failed := h.report(h.applied.Image()); deleted != 1 || failed != 0 {
 		t.Errorf("report: deleted %v, failed %v", deleted, failed)
 	}
 }
@@ -195,9 +195,9 @@ func TestOnlyReplicasThatMetadataReliesOnAreReportedLost(t *testing.T) {
 func TestLateLagCheckIsSkipped(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		h, w := newHosting(t, dir), metadatatest.NewWorld(t)
-		clock := faultenv.NewClock()
-		h.deps.now = clock.Now
+		e, clock := env.OS(""), faultenv.NewClock()
+		e.Clock = clock
+		h, w := newHostingIn(t, e, dir), metadatatest.NewWorld(t)
 		h.start(t, w.Put(metadatatest.BrokerRecord(1, 0), metadatatest.BrokerRecord(2, 1), metadatatest.TopicRecord("a", 1), metadatatest.PartitionRecord(1, 0, 1, 1, 2)))
 		appendOne(t, h.partition(t, 1, 0), 1)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -227,27 +227,20 @@ func TestFailedDeletionIsReportedWithItsReason(t *testing.T) {
 	h.apply(w.Put(metadatatest.RemoveTopicRecord(1)))
 	name := log.Replica{Name: log.Name{Topic: "a"}, TopicID: metadatatest.TopicID(1)}
 	h.removed(log.Removal{Replica: name, State: log.DirDeleting, Err: errors.New("permission denied")})
-	report := func(im *image.Image) (int, int) {
-		deleted, failed := deletionReport(im, 1, func(id image.TopicID) holding { return h.held()[id] })
-		return len(deleted), len(failed)
-	}
-	if d, f := report(w.Image); d != 0 || f != 1 {
+	if d, f := h.report(w.Image); d != 0 || f != 1 {
 		t.Errorf("%d deleted, %d failed", d, f)
 	}
 	reported := w.Put(&metadatapb.Record{Kind: &metadatapb.Record_ReplicaDeletionFailed{ReplicaDeletionFailed: &metadatapb.ReplicaDeletionFailed{
 		BrokerId: 1, TopicId: metadatatest.TopicID(1).Bytes(), Failure: "permission denied", FailureSinceMs: 1,
 	}}})
-	if d, f := report(reported); d != 0 || f != 0 {
+	if d, f := h.report(reported); d != 0 || f != 0 {
 		t.Errorf("already reported: %d deleted, %d failed", d, f)
 	}
 	for _, r := range h.logManager.RemoveRenamed(t.Context()) {
 		h.removed(r)
 	}
-	if d, f := report(reported); d != 1 || f != 0 {
+	if d, f := h.report(reported); d != 1 || f != 0 {
 		t.Errorf("removed: %d deleted, %d failed", d, f)
-	}
-	if d, f := deletionReport(reported, 2, func(image.TopicID) holding { return holding{} }); d != nil || f != nil {
-		t.Error("a broker without replicas reports a deletion")
 	}
 }
 
@@ -267,7 +260,7 @@ func TestOfflineReplicaIsDeletedWithItsTopic(t *testing.T) {
 	}
 	h = newHosting(t, dir)
 	h.start(t, w.Image)
-	if _, offline := h.offline[image.PartitionID{Topic: metadatatest.TopicID(1)}]; !offline {
+	if _, offline := h.host.Offline()[image.PartitionID{Topic: metadatatest.TopicID(1)}]; !offline {
 		t.Fatal("the log was loaded")
 	}
 	h.apply(w.Put(metadatatest.RemoveTopicRecord(1), metadatatest.TopicRecord("a", 2), metadatatest.PartitionRecord(2, 0, 1, 1)))
@@ -275,7 +268,7 @@ func TestOfflineReplicaIsDeletedWithItsTopic(t *testing.T) {
 		t.Errorf("directories (-want +got):\n%s", d)
 	}
 	h.partition(t, 2, 0)
-	if !h.held()[metadatatest.TopicID(1)].held {
+	if !h.holds(1) {
 		t.Error("data of the deleted topic exists, but is not reported as existing")
 	}
 	deletedTopics := []image.TopicID{metadatatest.TopicID(1)}
@@ -287,12 +280,12 @@ func TestOfflineReplicaIsDeletedWithItsTopic(t *testing.T) {
 		h.removed(r)
 	}
 	<-before
-	if _, changed := h.applied.Watch(); h.held()[metadatatest.TopicID(1)].held || h.HoldsAny(deletedTopics, changed) {
+	if _, changed := h.applied.Watch(); h.holds(1) || h.HoldsAny(deletedTopics, changed) {
 		t.Error("removed data is reported as existing")
 	}
-	h.delete(log.Replica{Name: log.Name{Topic: "a"}, TopicID: metadatatest.TopicID(3)})
-	if held := h.held()[metadatatest.TopicID(3)]; held.held {
-		t.Errorf("the directory of topic 2 counts as data of topic 3: %v", held)
+	storage{h.Manager}.Delete([]engine.Stored{{ID: image.PartitionID{Topic: metadatatest.TopicID(3)}, Topic: "a"}})
+	if h.holds(3) {
+		t.Error("the directory of topic 2 counts as data of topic 3")
 	}
 	h.partition(t, 2, 0)
 }
@@ -333,5 +326,18 @@ func TestDiskFailures(t *testing.T) {
 	h.apply(w.Put(metadatatest.TopicRecord("c", 3), metadatatest.PartitionRecord(3, 0, 1, 1)))
 	if len(h.failures) != 1 || !strings.Contains(h.failures[0], "c-0") {
 		t.Errorf("failures: %q", h.failures)
+	}
+}
+
+// A replica gets no role before its entry in the list has been written. If writing fails, the broker stops.
+func TestNoRoleBeforeTheLogIsListed(t *testing.T) {
+	h, w := newHosting(t, t.TempDir()), metadatatest.NewWorld(t)
+	h.start(t, w.Put(metadatatest.BrokerRecord(1, 0)))
+	if err := os.Remove(filepath.Join(h.dir, "used-logs-checkpoint")); err != nil {
+		t.Fatal(err)
+	}
+	h.apply(w.Put(metadatatest.TopicRecord("a", 1), metadatatest.PartitionRecord(1, 0, 1, 1)))
+	if _, err := h.Get(image.PartitionID{Topic: metadatatest.TopicID(1)}); err == nil || len(h.failures) == 0 {
+		t.Errorf("the replica has a role: %v, failures %q", err, h.failures)
 	}
 }

@@ -22,11 +22,11 @@ func (r *Replica) allowRemovals() {
 	if own == 0 {
 		return
 	}
-	r.mu.Lock()
+	r.p.Mu.Lock()
 	var removable int64
-	r.removal, removable = r.removal.Step(&r.st, own, r.deps.now())
+	r.removal, removable = r.removal.Step(&r.p.State, own, r.deps.now())
 	raised := r.partitionLog.RaiseRemovable(removable)
-	r.mu.Unlock()
+	r.p.Mu.Unlock()
 	if raised {
 		r.deps.appended(r.id)
 	}

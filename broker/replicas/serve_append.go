@@ -18,9 +18,9 @@ const acksAll = -1
 // CanAppend returns an error if this replica cannot accept an append at the moment. It checks the role and, for
 // acks=all, the size of the ISR.
 func (r *Replica) CanAppend(requiredAcks int16) error {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return codeError(r.st.AdmitAppend(requiredAcks == acksAll))
+	r.p.Mu.RLock()
+	defer r.p.Mu.RUnlock()
+	return codeError(r.p.State.AdmitAppend(requiredAcks == acksAll))
 }
 
 // AppendAsLeader checks and appends one batch of a client, and then tries to advance the high watermark.
@@ -79,9 +79,7 @@ func (r *Replica) append(batch log.ProduceBatch, requiredAcks int16, epoch image
 	if err != nil {
 		return kafka.AppendResult{}, err
 	}
-	if err := r.logMoved(); err != nil {
-		return kafka.AppendResult{}, logError(err)
-	}
+	r.p.LogMoved()
 	if !appended.Duplicate {
 		r.deps.appended(r.id)
 	}
@@ -92,42 +90,34 @@ func (r *Replica) append(batch log.ProduceBatch, requiredAcks int16, epoch image
 }
 
 // appendLocal checks that this replica accepts appends, and appends the batch. It returns the leader epoch of the batch.
-// It holds r.changing, so no new leader epoch can start between the check and the append.
+// It holds r.p.Changing, so no new leader epoch can start between the check and the append.
 func (r *Replica) appendLocal(batch log.ProduceBatch, requiredAcks int16, epoch image.LeaderEpoch) (log.Appended, image.LeaderEpoch, error) {
-	r.changing.Lock()
-	defer r.changing.Unlock()
-	st := r.state()
-	if err := codeError(st.AdmitAppend(requiredAcks == acksAll)); err != nil {
+	r.p.Changing.Lock()
+	defer r.p.Changing.Unlock()
+	epoch, code := r.p.Admit(requiredAcks == acksAll, epoch)
+	if err := codeError(code); err != nil {
 		return log.Appended{}, 0, err
 	}
-	if epoch != partition.NoLeaderEpoch && epoch != st.LeaderEpoch {
-		return log.Appended{}, 0, kerr.NotLeaderForPartition
-	}
-	appended, err := r.partitionLog.Append(batch, st.LeaderEpoch)
-	return appended, st.LeaderEpoch, logError(err)
+	appended, err := r.partitionLog.Append(batch, epoch)
+	return appended, epoch, logError(err)
 }
 
 // IsReplicated reports whether the ISR has all records below offset, so that an append with acks=all is complete. epoch
 // is the leader epoch of the append. The error means that the append has failed.
 func (r *Replica) IsReplicated(offset int64, epoch image.LeaderEpoch) (bool, error) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	if r.st.Role == partition.RoleLeader && epoch < r.ledSince {
-		return false, kerr.NotLeaderForPartition
-	}
-	code, decided := r.st.AcksAllVerdict(offset)
+	code, decided := r.p.Verdict(offset, epoch)
 	return decided && code == controllerpb.ErrorCode_ERROR_CODE_UNSPECIFIED, codeError(code)
 }
 
 // HighWatermarkIn returns the high watermark of the leader. The error is NOT_LEADER_OR_FOLLOWER if this replica is not the
 // leader, or if epoch is not the current leader epoch.
 func (r *Replica) HighWatermarkIn(epoch image.LeaderEpoch) (int64, error) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	if r.st.Role != partition.RoleLeader || r.st.LeaderEpoch != epoch {
+	r.p.Mu.RLock()
+	defer r.p.Mu.RUnlock()
+	if r.p.State.Role != partition.RoleLeader || r.p.State.LeaderEpoch != epoch {
 		return 0, kerr.NotLeaderForPartition
 	}
-	return r.st.HighWatermark, nil
+	return r.p.State.HighWatermark, nil
 }
 
 // codeError returns the error for a Kafka error code, or nil for UNSPECIFIED.

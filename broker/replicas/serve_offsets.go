@@ -96,9 +96,9 @@ func (r *Replica) Producers() ([]kafka.ActiveProducer, error) {
 }
 
 func (r *Replica) latestKnown() error {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	if !r.st.IsLatestOffsetKnown() {
+	r.p.Mu.RLock()
+	defer r.p.Mu.RUnlock()
+	if !r.p.State.IsLatestOffsetKnown() {
 		return kerr.OffsetNotAvailable
 	}
 	return nil

@@ -27,23 +27,23 @@ func (v view) upperBound(i kafka.Isolation) int64 {
 // checkRead checks whether a read is allowed: first the leader epoch in the request, and then the role (KIP-320). It
 // returns the offsets for the read.
 func (r *Replica) checkRead(epoch image.LeaderEpoch, leaderOnly bool) (view, error) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	if err := codeError(r.st.CheckRead(epoch, leaderOnly)); err != nil {
+	r.p.Mu.RLock()
+	defer r.p.Mu.RUnlock()
+	if err := codeError(r.p.State.CheckRead(epoch, leaderOnly)); err != nil {
 		return view{}, err
 	}
-	return view{r.st.Role == partition.RoleLeader, r.st.LeaderEpoch, r.partitionLog.Bounds()}, nil
+	return view{r.p.State.Role == partition.RoleLeader, r.p.State.LeaderEpoch, r.partitionLog.Bounds()}, nil
 }
 
 // checkUnchanged is called at the end of a read. It returns an error if the role or the leader epoch has changed since
 // the start of the read. The records that were read may then come from another leader, so they must not be returned.
 func (r *Replica) checkUnchanged(v view, epoch image.LeaderEpoch, leaderOnly bool) error {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	if r.st.LeaderEpoch == v.epoch && (r.st.Role == partition.RoleLeader) == v.leads {
+	r.p.Mu.RLock()
+	defer r.p.Mu.RUnlock()
+	if r.p.State.LeaderEpoch == v.epoch && (r.p.State.Role == partition.RoleLeader) == v.leads {
 		return nil
 	}
-	if err := codeError(r.st.CheckRead(epoch, leaderOnly)); err != nil {
+	if err := codeError(r.p.State.CheckRead(epoch, leaderOnly)); err != nil {
 		return err
 	}
 	return kerr.NotLeaderForPartition

@@ -67,11 +67,11 @@ func (r *Replica) readForReplica(q replica.FetchRequest) replica.FetchResult {
 // checkFollowerRead returns an error if a follower's fetch must be refused. See [partition.State.CheckFollower] for the
 // rules. The returned view is valid even if there is an error.
 func (r *Replica) checkFollowerRead(q replica.FetchRequest) (view, error) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	v := view{r.st.Role == partition.RoleLeader, r.st.LeaderEpoch, r.partitionLog.Bounds()}
-	f := r.facts()
-	return v, codeError(r.st.CheckFollower(&f, q.Replica, q.LeaderEpoch, q.BrokerEpoch))
+	r.p.Mu.RLock()
+	defer r.p.Mu.RUnlock()
+	v := view{r.p.State.Role == partition.RoleLeader, r.p.State.LeaderEpoch, r.partitionLog.Bounds()}
+	f := r.p.Facts()
+	return v, codeError(r.p.State.CheckFollower(&f, q.Replica, q.LeaderEpoch, q.BrokerEpoch))
 }
 
 // refuse returns the result of a refused fetch. This is a copy of the parameter out that contains the error and no

@@ -3,19 +3,8 @@ package replicas
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/quorate/quorate/broker/partition"
 	"github.com/quorate/quorate/fsm/image"
 )
-
-// logMoved tries to advance a leader's high watermark after the log has grown, or after more of it was synced.
-func (r *Replica) logMoved() error {
-	r.mu.Lock()
-	end, unsynced := r.partitionLog.AwaitingSync()
-	fx, err := r.stepLocked(partition.LocalAppend{LogEndOffset: end, Unsynced: unsynced, Now: r.deps.now()})
-	r.mu.Unlock()
-	r.carryOut(fx)
-	return err
-}
 
 // synced is called when fewer records wait for a sync than before. A leader can then acknowledge them, and a follower
 // can send its position.
@@ -24,7 +13,7 @@ func (r *Replica) synced() {
 		r.deps.refresh(r.id)
 		return
 	}
-	_ = r.logMoved()     // only a new leader epoch can fail
+	r.p.LogMoved()
 	r.deps.changed(r.id) // requests with acks=1 do not wait for the high watermark
 }
 
@@ -34,12 +23,12 @@ func (r *Replica) IsSynced(offset int64, epoch image.LeaderEpoch) (bool, error) 
 	if r.partitionLog.Config().FlushMessages == 0 {
 		return true, nil
 	}
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	if r.st.Role != partition.RoleLeader || epoch < r.ledSince {
+	r.p.Mu.RLock()
+	defer r.p.Mu.RUnlock()
+	if !r.p.LeadsSince(epoch) {
 		return false, kerr.NotLeaderForPartition
 	}
-	return offset <= r.st.LogEndOffset-r.st.Unsynced, nil
+	return offset <= r.p.State.LogEndOffset-r.p.State.Unsynced, nil
 }
 
 // AwaitsSync reports whether the log end must be synced before the leader may count it. If all is set, this applies to

@@ -53,6 +53,8 @@ var bands = []band{
 	{"broker/coordinator/transaction", 22, brokers},
 	{"broker/coordinator/assignor", 20, brokers},
 	{"broker/coordinator/machine", 20, brokers},
+	{"broker/member", 48, brokers},
+	{"internal/engine", 43, brokers},
 	{"broker/lifecycle", 42, brokers},
 	{"broker/metadata", 42, brokers},
 	{"broker/metadata/metadatatest", 41, brokers},

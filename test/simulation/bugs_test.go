@@ -78,8 +78,8 @@ var bugs = []bug{
 
 // storageBugs need faults that can destroy the last copy of a record, so only storage clusters look for them.
 var storageBugs = []bug{
-	{"a log that a power loss has left below its checkpoint counts as lost", "broker/replicas/short_logs.go",
-		"p.Recovered.Unsynced &&", "p.Recovered.Unsynced && !BUG &&"},
+	{"a log that a power loss has left below its checkpoint counts as lost", "internal/engine/short_logs.go",
+		"p.Unsynced &&", "p.Unsynced && !BUG &&"},
 	{"after a power loss, the last leader leads and longer logs are truncated", "quorum/controller/choose_leader.go",
 		"&& c.elector.im.ComparesLogs(c.old) {", "&& c.elector.im.ComparesLogs(c.old) && !BUG {"},
 	{"the unclean recovery does not wait for all replicas", "quorum/controller/report_log_ends.go",

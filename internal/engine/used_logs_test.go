@@ -1,4 +1,4 @@
-package replicas
+package engine
 
 import (
 	"bytes"
@@ -170,18 +170,5 @@ func write(t *testing.T, path string, data []byte) {
 	t.Helper()
 	if err := os.WriteFile(path, data, 0o644); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// A replica gets no role before its entry in the list has been written. If writing fails, the broker stops.
-func TestNoRoleBeforeTheLogIsListed(t *testing.T) {
-	h, w := newHosting(t, t.TempDir()), metadatatest.NewWorld(t)
-	h.start(t, w.Put(metadatatest.BrokerRecord(1, 0)))
-	if err := os.Remove(filepath.Join(h.dir, usedLogsFile)); err != nil {
-		t.Fatal(err)
-	}
-	h.apply(w.Put(metadatatest.TopicRecord("a", 1), metadatatest.PartitionRecord(1, 0, 1, 1)))
-	if _, err := h.Get(image.PartitionID{Topic: metadatatest.TopicID(1)}); err == nil || len(h.failures) == 0 {
-		t.Errorf("the replica has a role: %v, failures %q", err, h.failures)
 	}
 }

@@ -1,4 +1,4 @@
-package broker
+package engine
 
 import (
 	"fmt"
@@ -10,26 +10,26 @@ import (
 
 // Ready reports whether the broker serves requests. If it does not, reason is the cause. Any goroutine may call it at
 // any time.
-func (b *Broker) Ready() (ok bool, reason string) {
-	v := b.lifecycle.View()
-	if alarm := b.follower.Alarm(); alarm != "" {
+func (m *Member) Ready() (ok bool, reason string) {
+	v := m.Lifecycle.View()
+	if alarm := m.Follower.Alarm(); alarm != "" {
 		return false, alarm
 	}
 	switch v.State {
 	case lifecycle.Running:
-		if why := b.whyNotServing(v); why != "" {
+		if why := m.whyNotServing(v); why != "" {
 			return false, why
 		}
 		return true, "ready"
 	case lifecycle.NotRunning:
 		return false, "not started"
 	case lifecycle.Starting:
-		return false, b.whyStarting(v)
+		return false, m.whyStarting(v)
 	case lifecycle.Recovery:
-		if !b.serving.Load() {
+		if !m.serving.Load() {
 			return false, "logs are being recovered"
 		}
-		if why := b.fullDisk.Load(); why != nil {
+		if why := m.Delay.Load(); why != nil {
 			return false, *why
 		}
 		return false, withError("waiting to be unfenced", v.LastError)
@@ -45,34 +45,30 @@ func (b *Broker) Ready() (ok bool, reason string) {
 //   - Another process has registered with the same broker id.
 //   - The broker is fenced.
 //   - No controller has answered a heartbeat within SessionTimeout, so the broker must assume that it is fenced.
-func (b *Broker) whyNotServing(v lifecycle.View) string {
-	known, ok := b.newest.Image().Broker(b.cfg.ID)
-	silence := b.env.Now().Sub(v.LastHeartbeat)
+func (m *Member) whyNotServing(v lifecycle.View) string {
+	known, ok := m.Newest.Image().Broker(m.cfg.ID)
+	silence := m.cfg.Env.Now().Sub(v.LastHeartbeat)
 	switch {
 	case !ok:
-		return fmt.Sprintf("broker %d was unregistered while it was running: restart it to register it again, or stop it", b.cfg.ID)
+		return fmt.Sprintf("broker %d was unregistered while it was running: restart it to register it again, or stop it", m.cfg.ID)
 	case known.Epoch != v.Epoch:
-		return fmt.Sprintf("another process has registered broker %d, with broker epoch %d; this one has %d: stop one of the two", b.cfg.ID, known.Epoch, v.Epoch)
+		return fmt.Sprintf("another process has registered broker %d, with broker epoch %d; this one has %d: stop one of the two", m.cfg.ID, known.Epoch, v.Epoch)
 	case v.Fenced || known.Fenced:
 		return withError("the broker is fenced", v.LastError)
-	case silence > b.cfg.SessionTimeout:
+	case silence > m.cfg.SessionTimeout:
 		return withError(fmt.Sprintf("no controller has answered a heartbeat for %v, so the broker acts as if it were fenced", silence.Round(time.Millisecond)), v.LastError)
 	}
 	return ""
 }
 
-// Notice returns a message if the operator must still confirm an offline recovery of the quorum, otherwise "". The
-// broker can be ready although there is such a message.
-func (b *Broker) Notice() string { return b.present().Lineage().Notice() }
-
 // whyStarting returns a description of what a broker in state STARTING waits for.
-func (b *Broker) whyStarting(v lifecycle.View) string {
-	at, kept := b.newest.Image().Position(), image.NoPosition
-	if p := b.keptAt.Load(); p != nil {
+func (m *Member) whyStarting(v lifecycle.View) string {
+	at, kept := m.Newest.Image().Position(), image.NoPosition
+	if p := m.keptAt.Load(); p != nil {
 		kept = *p
 	}
 	switch {
-	case b.lifecycle.IsRegistering():
+	case m.Lifecycle.IsRegistering():
 		return withError("registering with the active controller", v.LastError)
 	case at.Compare(kept) < 0:
 		return fmt.Sprintf("the metadata is at offset %d%s, but this broker has already applied offset %d%s: "+

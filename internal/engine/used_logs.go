@@ -1,4 +1,4 @@
-package replicas
+package engine
 
 import (
 	"bytes"
@@ -89,7 +89,7 @@ func (u *usedLogs) parse(data []byte) (lineage image.LineageNumber, ids map[imag
 	for line := range strings.Lines(string(data)) {
 		text, sum, ok := cutLast(strings.TrimSuffix(line, "\n"))
 		if !ok || sum != checksum(text) {
-			return 0, nil, fmt.Errorf("replicas: the checksum of line %q does not match", line)
+			return 0, nil, fmt.Errorf("the checksum of line %q does not match", line)
 		}
 		if head {
 			if lineage, err = u.parseHead(text); err != nil {
@@ -111,7 +111,7 @@ func (u *usedLogs) parse(data []byte) (lineage image.LineageNumber, ids map[imag
 		ids[id] = true
 	}
 	if head {
-		return 0, nil, errors.New("replicas: it is empty")
+		return 0, nil, errors.New("it is empty")
 	}
 	return lineage, ids, nil
 }
@@ -130,7 +130,7 @@ func (u *usedLogs) parseHead(text string) (lineage image.LineageNumber, err erro
 			return lineage, nil
 		}
 	}
-	return 0, fmt.Errorf("replicas: it begins with %q, not with version %d and directory %s", text, usedLogsVersion, u.directory)
+	return 0, fmt.Errorf("it begins with %q, not with version %d and directory %s", text, usedLogsVersion, u.directory)
 }
 
 func cutLast(line string) (before, last string, ok bool) {
@@ -174,7 +174,7 @@ func (u *usedLogs) begin(lineage image.LineageNumber, onDisk []image.PartitionID
 		data = appendLine(data, lineOf(id))
 	}
 	if err := env.WriteFileAtomic(u.e.FS, u.name, data, 0o600); err != nil {
-		return fmt.Errorf("replicas: write %s: %w", u.name, err)
+		return fmt.Errorf("write %s: %w", u.name, err)
 	}
 	u.known, u.lineage, u.ids = true, lineage, ids
 	u.size, u.torn = int64(len(data)), false
@@ -210,11 +210,11 @@ func (u *usedLogs) add(list []image.LocalPartition) error {
 	}
 	// After a crash of the machine, the list must not contain a log whose new directory has disappeared.
 	if err := u.e.FS.SyncDir(filepath.Dir(u.name)); err != nil {
-		return fmt.Errorf("replicas: sync the directory of %s: %w", u.name, err)
+		return fmt.Errorf("sync the directory of %s: %w", u.name, err)
 	}
 	u.e.At("broker.used-logs.before-write")
 	if err := u.append(data); err != nil {
-		return fmt.Errorf("replicas: write %s: %w", u.name, err)
+		return fmt.Errorf("write %s: %w", u.name, err)
 	}
 	u.e.At("broker.used-logs.after-write")
 	u.mu.Lock()

@@ -1,4 +1,4 @@
-package replicas
+package engine
 
 import (
 	"encoding/json"
@@ -124,7 +124,7 @@ func (d *doubts) store() (err error) {
 		err = d.files.Remove(d.path)
 	}
 	if err != nil {
-		return fmt.Errorf("replicas: write %s: %w", d.path, err)
+		return fmt.Errorf("write %s: %w", d.path, err)
 	}
 	return nil
 }

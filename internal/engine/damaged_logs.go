@@ -1,13 +1,19 @@
-package broker
+package engine
 
 import (
 	"context"
+	"time"
 
 	"github.com/quorate/quorate/broker/metadata"
-	"github.com/quorate/quorate/broker/replicas"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
+)
+
+const (
+	// amendTimeout limits a further registration and the wait for its records. amendPause is the pause after a failure.
+	amendTimeout = 5 * time.Second
+	amendPause   = time.Second
 )
 
 // reportLost reports to the controller that logs have lost acknowledged records. These logs were found to be damaged
@@ -17,28 +23,28 @@ import (
 //
 // To report the logs, reportLost registers the same incarnation again. It repeats the registration until the metadata
 // contains the change or ctx ends.
-func (b *Broker) reportLost(ctx context.Context, damaged map[image.PartitionID]bool) error {
+func (m *Member) reportLost(ctx context.Context, damaged map[image.PartitionID]bool) error {
 	isWhole := func(id image.PartitionID) bool { return !damaged[id] }
-	isSettled := func(im *image.Image) bool { return len(replicas.Lost(im, b.cfg.ID, isWhole)) == 0 }
-	return b.amendUntil(ctx, isSettled, func(im *image.Image) *controllerpb.RegisterBrokerRequest { return b.registrationBy(im, isWhole) })
+	isSettled := func(im *image.Image) bool { return len(Lost(im, m.cfg.ID, isWhole)) == 0 }
+	return m.amendUntil(ctx, isSettled, func(im *image.Image) *controllerpb.RegisterBrokerRequest { return m.registrationBy(im, isWhole) })
 }
 
 // reportUnsynced reports to the controller that the logs may have lost unsynced records, although the first registration
 // did not say so. The replicas leave the ISR and the ELR, and stay candidates of an unclean recovery.
-func (b *Broker) reportUnsynced(ctx context.Context) error {
-	isSettled := func(im *image.Image) bool { return !replicas.IsTrusted(im, b.cfg.ID) }
-	return b.amendUntil(ctx, isSettled, func(im *image.Image) *controllerpb.RegisterBrokerRequest {
-		r := b.registrationBy(im, func(image.PartitionID) bool { return true })
+func (m *Member) reportUnsynced(ctx context.Context) error {
+	isSettled := func(im *image.Image) bool { return !IsTrusted(im, m.cfg.ID) }
+	return m.amendUntil(ctx, isSettled, func(im *image.Image) *controllerpb.RegisterBrokerRequest {
+		r := m.registrationBy(im, func(image.PartitionID) bool { return true })
 		r.UnsyncedLost = true
 		return r
 	})
 }
 
 // amendUntil registers this incarnation again with the result of request, until isSettled is true for the newest image.
-func (b *Broker) amendUntil(ctx context.Context, isSettled func(*image.Image) bool, request func(*image.Image) *controllerpb.RegisterBrokerRequest) error {
+func (m *Member) amendUntil(ctx context.Context, isSettled func(*image.Image) bool, request func(*image.Image) *controllerpb.RegisterBrokerRequest) error {
 	for {
-		im := b.newest.Image()
-		if int32(im.Lineage().Number) != b.registeredLineage.Load() {
+		im := m.Newest.Image()
+		if int32(im.Lineage().Number) != m.registeredLineage.Load() {
 			return metadata.ErrNewLineage
 		}
 		if isSettled(im) {
@@ -46,34 +52,34 @@ func (b *Broker) amendUntil(ctx context.Context, isSettled func(*image.Image) bo
 		}
 		// If another incarnation of this broker has registered, no request is sent, because it would replace that
 		// registration.
-		if reg, ok := im.Broker(b.cfg.ID); ok && reg.IncarnationID == b.incarnation {
-			err := b.amend(ctx, request(im), isSettled)
+		if reg, ok := im.Broker(m.cfg.ID); ok && reg.IncarnationID == m.Incarnation {
+			err := m.amend(ctx, request(im), isSettled)
 			if err == nil {
 				continue
 			}
 			if ctx.Err() == nil {
-				b.log.Warn("lost replicas could not be reported; trying again", "error", err)
+				m.log.Warn("lost replicas could not be reported; trying again", "error", err)
 			}
 		}
-		if !env.Sleep(ctx, controllerRetryMax) {
+		if !env.Sleep(ctx, amendPause) {
 			return metadata.ErrStopped
 		}
 	}
 }
 
 // amend sends another registration of this incarnation. It returns when isSettled is true for the newest image.
-func (b *Broker) amend(ctx context.Context, r *controllerpb.RegisterBrokerRequest, isSettled func(*image.Image) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+func (m *Member) amend(ctx context.Context, r *controllerpb.RegisterBrokerRequest, isSettled func(*image.Image) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, amendTimeout)
 	defer cancel()
-	a, err := b.RegisterBroker(ctx, r)
+	a, err := m.api.RegisterBroker(ctx, r)
 	if err != nil {
 		return err
 	}
 	for _, l := range r.LostReplicas {
 		id, _ := image.UUIDFrom(l.TopicId)
-		b.log.Warn("some logs lack acknowledged records; they were removed from the ISR and are fetched again",
+		m.log.Warn("some logs lack acknowledged records; they were removed from the ISR and are fetched again",
 			"topicId", id.String(), "partitions", l.Partitions, "registrationOffset", a.RegistrationOffset)
 	}
-	_, err = b.newest.Wait(ctx, isSettled)
+	_, err = m.Newest.Wait(ctx, isSettled)
 	return err
 }

@@ -1,13 +1,11 @@
-package replicas
+package engine
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/quorate/quorate/broker/log"
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
@@ -50,40 +48,19 @@ func (de *deletions) all() map[image.TopicID]string {
 	return m
 }
 
-// delete renames the directories of deleted replicas, so that new topics can use the same names. The log manager
-// removes the renamed directories in the background, also after a restart. delete does not rename a directory that
-// contains data of another topic with the same name.
-func (rs *Manager) delete(list ...log.Replica) {
-	for _, f := range rs.logManager.Delete(list...) {
-		rs.log.Error("a deleted replica could not be renamed", "replica", f.Replica.String(), "error", f.Err)
-		if !errors.Is(f.Err, log.ErrInconsistentTopicID) {
-			rs.deletions.note(f.Replica.TopicID, f.Err)
-		}
-	}
-}
-
-// removed records the result when the log manager has removed a renamed directory or failed to remove it.
-func (rs *Manager) removed(r log.Removal) {
-	if r.State != log.DirDeleting {
-		return
-	}
-	rs.deletions.note(r.Replica.TopicID, r.Err)
-	rs.applied.Wake()
-}
-
-// held returns the topics of which this broker still has data. It does not read the disk. It combines the open logs,
-// the renamed directories, the offline replicas and the failed deletions.
-func (rs *Manager) held() map[image.TopicID]holding {
+// held returns the topics of which this broker still has data. It does not read the disk. It combines the data of
+// the storage, the offline replicas and the failed deletions.
+func (h *Host) held() map[image.TopicID]holding {
 	held := make(map[image.TopicID]holding)
-	for _, d := range rs.logManager.Inventory() {
-		held[d.TopicID] = holding{held: true}
+	for _, topic := range h.storage.Held() {
+		held[topic] = holding{held: true}
 	}
-	rs.mu.RLock()
-	for id := range rs.offline {
+	h.mu.RLock()
+	for id := range h.offline {
 		held[id.Topic] = holding{held: true}
 	}
-	rs.mu.RUnlock()
-	for topic, why := range rs.deletions.all() {
+	h.mu.RUnlock()
+	for topic, why := range h.deletions.all() {
 		held[topic] = holding{held: true, failure: why}
 	}
 	return held
@@ -102,85 +79,94 @@ type heldNow struct {
 //
 // changed is the channel that the caller has received together with the newest applied image. It is closed at the next
 // change. Until then, HoldsAny uses a cached list of the topics that have data on this broker.
-func (rs *Manager) HoldsAny(topics []image.TopicID, changed <-chan struct{}) bool {
+func (h *Host) HoldsAny(topics []image.TopicID, changed <-chan struct{}) bool {
 	if len(topics) == 0 {
 		return false
 	}
-	if im, _ := rs.applied.Watch(); rs.holdsBack(im) {
+	if im, _ := h.cfg.Applied.Watch(); h.holdsBack(im) {
 		return true // deletions are stopped, so the answer cannot change
 	}
-	h := &rs.heldNow
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.changed != changed {
-		h.topics, h.changed = rs.held(), changed
+	c := &h.heldNow
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.changed != changed {
+		c.topics, c.changed = h.held(), changed
 	}
-	return slices.ContainsFunc(topics, func(t image.TopicID) bool { return h.topics[t].held })
+	return slices.ContainsFunc(topics, func(t image.TopicID) bool { return c.topics[t].held })
 }
+
+// NoteDeletion records whether the data of a deleted topic was removed. err is nil after a success.
+func (h *Host) NoteDeletion(topic image.TopicID, err error) {
+	h.deletions.note(topic, err)
+	h.cfg.Applied.Wake()
+}
+
+// SendDeletions sends one request to the active controller.
+type SendDeletions = func(context.Context, *controllerpb.ReportDeletionsRequest) (*controllerpb.ReportDeletionsResponse, error)
 
 // ReportDeletions reports the results of deletions to the active controller: the deleted topics whose data this broker
 // has removed, and those whose data it could not remove. It repeats a report until the metadata contains the reported
 // results. It sends at most one report a second and returns when ctx ends.
-func (rs *Manager) ReportDeletions(ctx context.Context, send func(context.Context, *controllerpb.ReportDeletionsRequest) (*controllerpb.ReportDeletionsResponse, error)) {
+func (h *Host) ReportDeletions(ctx context.Context, send SendDeletions) {
 	for {
-		im, changed := rs.applied.Watch()
-		if again := rs.report(ctx, im, send); again {
-			if !env.Sleep(ctx, reportInterval) {
+		im, changed := h.cfg.Applied.Watch()
+		if again := h.ReportDeletionsOnce(ctx, im, send); again {
+			if !env.Sleep(ctx, ReportInterval) {
 				return
 			}
 			continue
 		}
 		select {
 		case <-changed:
-		case <-rs.deletions.changed:
+		case <-h.deletions.changed:
 		case <-ctx.Done():
 			return
 		}
-		if !env.Sleep(ctx, reportInterval) {
+		if !env.Sleep(ctx, ReportInterval) {
 			return
 		}
 	}
 }
 
-// reportInterval is the minimum time between two reports.
-const reportInterval = time.Second
+// ReportInterval is the minimum time between two reports.
+const ReportInterval = time.Second
 
-// report sends one report if the metadata does not yet contain the result of a deletion on this broker. It returns true
-// if the caller must call it again after reportInterval.
-func (rs *Manager) report(ctx context.Context, im *image.Image, send func(context.Context, *controllerpb.ReportDeletionsRequest) (*controllerpb.ReportDeletionsResponse, error)) bool {
-	if !waitsFor(im, rs.self) {
-		rs.countDeletions(im, nil)
+// ReportDeletionsOnce sends one report if the metadata does not yet contain the result of a deletion on this broker.
+// It returns true if the caller must call it again after ReportInterval.
+func (h *Host) ReportDeletionsOnce(ctx context.Context, im *image.Image, send SendDeletions) bool {
+	if !waitsFor(im, h.cfg.ID) {
+		h.countDeletions(im, nil)
 		return false
 	}
-	if rs.holdsBack(im) {
+	if h.holdsBack(im) {
 		return false
 	}
-	held := rs.held()
-	rs.countDeletions(im, held)
-	deleted, failed := deletionReport(im, rs.self, func(t image.TopicID) holding { return held[t] })
+	held := h.held()
+	h.countDeletions(im, held)
+	deleted, failed := deletionReport(im, h.cfg.ID, func(t image.TopicID) holding { return held[t] })
 	if len(deleted)+len(failed) == 0 {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ReportTimeout)
 	defer cancel()
 	answer, err := send(ctx, &controllerpb.ReportDeletionsRequest{
-		BrokerId: int32(rs.self), BrokerEpoch: int64(rs.deps.epoch()), Deleted: deleted, Failed: failed,
+		BrokerId: int32(h.cfg.ID), BrokerEpoch: int64(h.cfg.Epoch()), Deleted: deleted, Failed: failed,
 	})
 	if err != nil {
-		rs.log.Warn("deletions could not be reported; trying again", "deleted", len(deleted), "failed", len(failed), "error", err)
+		h.log.Warn("deletions could not be reported; trying again", "deleted", len(deleted), "failed", len(failed), "error", err)
 		return true
 	}
-	rs.log.Info("deletions reported", "deleted", len(deleted), "failed", len(failed), "metadataOffset", answer.MetadataOffset)
+	h.log.Info("deletions reported", "deleted", len(deleted), "failed", len(failed), "metadataOffset", answer.MetadataOffset)
 	// Until the metadata contains the report, the next call would send it again.
-	_, _ = rs.applied.WaitOffset(ctx, image.MetadataOffset(answer.MetadataOffset))
+	_, _ = h.cfg.Applied.WaitOffset(ctx, image.MetadataOffset(answer.MetadataOffset))
 	return true
 }
 
 // holdsBack reports whether deletions are stopped after an offline recovery of the metadata log. The result of
-// [Manager.held] is then incomplete, and callers must not use it: the disk may contain logs of deleted topics that are
+// [Host.held] is then incomplete, and callers must not use it: the disk may contain logs of deleted topics that are
 // neither open nor renamed, and held does not find them.
-func (rs *Manager) holdsBack(im *image.Image) bool {
-	return rs.holding.Load() || im.Lineage().IsUnconfirmed()
+func (h *Host) holdsBack(im *image.Image) bool {
+	return h.holding.Load() || im.Lineage().IsUnconfirmed()
 }
 
 // waitsFor reports whether the deletion of at least one topic waits for broker b.
@@ -193,13 +179,13 @@ func waitsFor(im *image.Image, b image.BrokerID) bool {
 	return false
 }
 
-// reportTimeout limits the time for sending a report and then waiting until the metadata contains it.
-const reportTimeout = 5 * time.Second
+// ReportTimeout limits the time for sending a report and then waiting until the metadata contains it.
+const ReportTimeout = 5 * time.Second
 
-func (rs *Manager) countDeletions(im *image.Image, held map[image.TopicID]holding) {
+func (h *Host) countDeletions(im *image.Image, held map[image.TopicID]holding) {
 	pending, failed := 0, 0
 	for p := range im.PendingDeletions() {
-		if _, ok := p.WaitsFor(rs.self); !ok || !held[p.TopicID].held {
+		if _, ok := p.WaitsFor(h.cfg.ID); !ok || !held[p.TopicID].held {
 			continue
 		}
 		pending++
@@ -207,8 +193,8 @@ func (rs *Manager) countDeletions(im *image.Image, held map[image.TopicID]holdin
 			failed++
 		}
 	}
-	rs.metrics.deletionsPending.Set(float64(pending))
-	rs.metrics.deletionsFailed.Set(float64(failed))
+	h.cfg.Metrics.deletionsPending.Set(float64(pending))
+	h.cfg.Metrics.deletionsFailed.Set(float64(failed))
 }
 
 // holding describes the data that this broker still has of a deleted topic. held is false if there is none.

@@ -1,4 +1,4 @@
-package replicas
+package engine
 
 import (
 	"iter"
@@ -27,4 +27,19 @@ func Lost(im *image.Image, b image.BrokerID, onDisk func(image.PartitionID) bool
 	}
 	slices.SortFunc(out, func(a, b *controllerpb.LostReplica) int { return slices.Compare(a.TopicId, b.TopicId) })
 	return out
+}
+
+// IsTrusted reports whether broker b is in the ISR or the ELR of a partition for which an unclean recovery is possible.
+func IsTrusted(im *image.Image, b image.BrokerID) bool {
+	for _, p := range im.PartitionsWithISR(b) {
+		if im.ComparesLogs(p) {
+			return true
+		}
+	}
+	for _, p := range im.PartitionsWithELR(b) {
+		if image.Contains(p.ELR, b) && im.ComparesLogs(p) {
+			return true
+		}
+	}
+	return false
 }

@@ -1,4 +1,4 @@
-package replicas
+package engine
 
 import "github.com/quorate/quorate/fsm/image"
 

@@ -82,19 +82,20 @@ func (s Schedule) Round(n int) Round {
 
 // permits reports whether a round obeys the rules for schedules.
 func (s Schedule) permits(r Round, outage bool) bool {
-	controllers := 0
+	controllers, brokers := 0, 0
 	for _, n := range s.Nodes {
 		if n.Controller {
 			controllers++
 		}
+		if n.Broker {
+			brokers++
+		}
 	}
 	for i, e := range r {
-		replaceable := len(s.Nodes)-controllers >= 2
-		if s.isController(e.Fault.Node) {
-			replaceable = s.ReplacesControllers && controllers >= 3
-		}
+		name := e.Fault.Node
+		replaceable := (!s.hasRecords(name) || brokers >= 2) && (!s.mayVote(name) || s.ReplacesControllers && controllers >= 3)
 		late := i > 0
-		if e.Fault.Kind == Corrupt && s.isController(e.Fault.Node) {
+		if e.Fault.Kind == Corrupt && !s.hasRecords(name) {
 			return false
 		}
 		if e.Fault.Kind.DropsUnsynced() {
@@ -127,7 +128,16 @@ func (s Schedule) destroys(f Fault) bool {
 
 // hasRecords reports whether a node may be a broker.
 func (s Schedule) hasRecords(name string) bool {
-	return !s.isController(name) || slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Controller && n.Broker })
+	return !s.isController(name) || s.hasBothRoles()
+}
+
+// mayVote reports whether a node may be a controller.
+func (s Schedule) mayVote(name string) bool {
+	return s.isController(name) || strings.Contains(name, ":") && s.hasBothRoles()
+}
+
+func (s Schedule) hasBothRoles() bool {
+	return slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Controller && n.Broker })
 }
 
 // affectedController returns the controller that other controllers may not reach during a fault, or "".

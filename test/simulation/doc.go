@@ -35,10 +35,13 @@
 //     A gap is permitted only where the status has named lost offsets. The status must never be healthy for 6 seconds
 //     while a partition or the coordinator acknowledges nothing.
 //
+// It selects the shape of the cluster too. With seed mod 7 = 3 or 6, the cluster is secure: TLS between all nodes, SCRAM for
+// the clients, and an authorizer on each node. With seed mod 7 = 4 or 6, the controllers are also the brokers 1 to 3.
+//
 // Only brokers' files are damaged, because the simulated stores of Raft are not the real ones.
 //
-// The load of the machine has no effect on a result. The simulation does not use TLS. A paused node is cut off, but its
-// goroutines continue to run.
+// The load of the machine has no effect on a result. A paused node is cut off, but its goroutines
+// continue to run.
 //
 // # Goroutines
 //

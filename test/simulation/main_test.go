@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/quorate/quorate/internal/chaos"
@@ -69,6 +70,33 @@ func TestFlavours(t *testing.T) {
 		var r Result
 		if Run(t, p, &r); r.Faults[destroyed] == 0 {
 			t.Errorf("seed %d has no %s: %v", seed, destroyed, r.Faults)
+		}
+	}
+}
+
+// TestSecureClusterWithBothRoles runs the first rounds of a cluster with both other shapes.
+func TestSecureClusterWithBothRoles(t *testing.T) {
+	tuneProcess()
+	p := Plan{Seed: 13}
+	if p.Rounds = p.rounds()[:shortRounds/2]; !p.isSecure() || !p.isCombined() {
+		t.Fatalf("seed %d has another shape", p.Seed)
+	}
+	Run(t, p, new(Result))
+}
+
+// Nodes with both roles get every kind of fault.
+func TestEachShapeHasEachFault(t *testing.T) {
+	for shape := range uint64(shapes) {
+		missing := slices.Clone(faults)
+		for seed := shape; seed < 20*shapes; seed += shapes {
+			for _, e := range slices.Concat(Plan{Seed: seed}.rounds()...) {
+				if p := (Plan{Seed: seed}); p.flavour() != storageFlavour && e.Fault.Node == "1" {
+					missing = slices.DeleteFunc(missing, func(k chaos.Kind) bool { return k == e.Fault.Kind })
+				}
+			}
+		}
+		if len(missing) > 0 {
+			t.Errorf("shape %d: node 1 never has the faults %v", shape, missing)
 		}
 	}
 }

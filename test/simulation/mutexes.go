@@ -3,7 +3,11 @@
 package simulation
 
 import (
-	"unsafe"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	_ "unsafe" // for go:linkname
 
 	"github.com/quorate/quorate/internal/env/faultenv"
 )
@@ -14,19 +18,23 @@ import (
 // The table is not exported, so programs with this package need the linker option -checklinkname=0.
 
 //go:linkname isIdleInSynctest runtime.isIdleInSynctest
-var isIdleInSynctest [1]bool
+var isIdleInSynctest [waitReasons]bool
 
 //go:linkname waitReasonStrings runtime.waitReasonStrings
-var waitReasonStrings [1]string
+var waitReasonStrings [waitReasons]string
+
+// checkedRelease is the release of Go whose runtime was read for this file. Check the two tables before you change it.
+const checkedRelease = "go1.26"
+
+// waitReasons is the length of both tables in checkedRelease.
+const waitReasons = 47
 
 func init() {
-	faultenv.DelaysInBubbles = true
-	for i, found := 0, 0; found < 3; i++ {
-		name := *(*string)(unsafe.Add(unsafe.Pointer(&waitReasonStrings), uintptr(i)*unsafe.Sizeof("")))
-		switch name {
-		case "sync.Mutex.Lock", "sync.RWMutex.RLock", "sync.RWMutex.Lock":
-			*(*bool)(unsafe.Add(unsafe.Pointer(&isIdleInSynctest), i)) = true
-			found++
-		}
+	if !strings.HasPrefix(runtime.Version(), checkedRelease) {
+		panic(fmt.Sprintf("the simulation changes a table of the runtime of %s, but this is %s: check test/simulation/mutexes.go", checkedRelease, runtime.Version()))
 	}
+	for _, name := range []string{"sync.Mutex.Lock", "sync.RWMutex.RLock", "sync.RWMutex.Lock"} {
+		isIdleInSynctest[slices.Index(waitReasonStrings[:], name)] = true
+	}
+	faultenv.DelaysInBubbles = true
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/waittest"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/test/quoratetest"
@@ -52,7 +53,7 @@ type operator struct {
 }
 
 func newOperator(c *quoratetest.Cluster, a chaos.Access, seed uint64) (*operator, error) {
-	active, err := client.New(client.Config{Network: a.Network, Controllers: a.Controllers, ClusterID: a.ClusterID})
+	active, err := client.New(client.Config{Network: a.Network, Controllers: a.Controllers, ClusterID: a.ClusterID, TLS: a.TLS})
 	if err != nil {
 		return nil, err
 	}
@@ -161,19 +162,8 @@ func (o *operator) move(topic string, partition int32) error {
 func (o *operator) replace(id int) error {
 	o.setReplaced(id)
 	defer o.setReplaced(0)
-	err := o.retry("remove a controller", func() error {
-		_, err := o.api.RemoveController(o.ctx, &controllerpb.RemoveControllerRequest{ControllerId: int32(id)})
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	if err := o.Cluster.Inject(o.ctx, chaos.Fault{Kind: chaos.Wipe, Node: strconv.Itoa(id)}); err != nil {
-		return err
-	}
-	return o.retry("add a controller", func() error {
-		_, err := o.api.AddController(o.ctx, &controllerpb.AddControllerRequest{ControllerId: int32(id)})
-		return err
+	return o.retry("replace a controller", func() error {
+		return o.Cluster.Inject(o.ctx, chaos.Fault{Kind: chaos.Wipe, Node: strconv.Itoa(id)})
 	})
 }
 
@@ -193,11 +183,5 @@ func (o *operator) retry(what string, try func() error) error {
 
 // until calls check until it returns nil or ctx ends. It returns the last error that the end of ctx has not caused.
 func until(ctx context.Context, check func() error) error {
-	err := check()
-	for err != nil && env.Sleep(ctx, retryPause) {
-		if next := check(); next == nil || ctx.Err() == nil {
-			err = next
-		}
-	}
-	return err
+	return waittest.Pauses{Min: retryPause, Max: retryPause}.Until(ctx, check)
 }

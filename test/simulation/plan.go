@@ -12,14 +12,17 @@ import (
 	"time"
 
 	"github.com/quorate/quorate/internal/chaos"
+	"github.com/quorate/quorate/internal/cluster"
 	"github.com/quorate/quorate/test/quoratetest"
 )
 
 const (
 	// roundsPerCluster is the number of rounds for which one cluster is used.
 	roundsPerCluster = 25
-	// controllers is the size of the quorum. Their ids begin with firstController.
-	controllers, firstController = 3, 1001
+	// controllers is the size of the quorum.
+	controllers = 3
+	// shapes is the number of seeds after which the shapes of clusters repeat. It shares no factor with the other periods.
+	shapes = 7
 	// latencyMax is the maximum latency of a connection, and of a sync of a disk.
 	latencyMax = 10 * time.Millisecond
 	// shortFaultMax is the longest fault in a cluster with shortTimes. It is longer than all of these times.
@@ -78,11 +81,31 @@ func (p Plan) flavour() uint64 { return max(p.Seed%flavours, plainFlavour) }
 
 func (p Plan) hasLongFaults() bool { return p.Seed%longEvery == 0 }
 
+func (p Plan) isSecure() bool { return p.Seed%shapes == 3 || p.Seed%shapes == 6 }
+
+// isCombined reports whether the controllers are also the brokers 1 to 3.
+func (p Plan) isCombined() bool { return p.Seed%shapes == 4 || p.Seed%shapes == 6 }
+
 func (p Plan) brokers() int {
 	if p.Seed%spareEvery == 0 {
 		return 4
 	}
 	return 3
+}
+
+func (p Plan) shape() cluster.Shape {
+	if p.isCombined() {
+		return cluster.Shape{Combined: controllers, Brokers: p.brokers() - controllers}
+	}
+	return cluster.Shape{Controllers: controllers, Brokers: p.brokers()}
+}
+
+// firstController returns the lowest id of a controller. The others follow it.
+func (p Plan) firstController() int {
+	if p.isCombined() {
+		return cluster.FirstBroker
+	}
+	return cluster.FirstController
 }
 
 func (p Plan) options() []quoratetest.Option {
@@ -96,7 +119,14 @@ func (p Plan) options() []quoratetest.Option {
 	case storageFlavour:
 		maps.Copy(values, p.storageSettings())
 	}
-	options := []quoratetest.Option{quoratetest.Seed(p.Seed), quoratetest.Controllers(controllers), quoratetest.Brokers(p.brokers()), quoratetest.Latency(latencyMax)}
+	s := p.shape()
+	options := []quoratetest.Option{
+		quoratetest.Seed(p.Seed), quoratetest.Latency(latencyMax),
+		quoratetest.Controllers(s.Controllers), quoratetest.Combined(s.Combined), quoratetest.Brokers(s.Brokers),
+	}
+	if p.isSecure() {
+		options = append(options, quoratetest.Secure())
+	}
 	for key, value := range values {
 		options = append(options, quoratetest.Set(key, value))
 	}
@@ -108,12 +138,9 @@ func (p Plan) schedule() chaos.Schedule {
 	if !p.hasLongFaults() {
 		s.FaultMax = shortFaultMax
 	}
-	for i := range p.brokers() {
-		s.Nodes = append(s.Nodes, chaos.Node{ID: 1 + i, Broker: true})
-	}
-	for i := range controllers {
-		s.Nodes = append(s.Nodes, chaos.Node{ID: firstController + i, Controller: true})
-	}
+	nodes, _ := p.shape().Plan("", func(cluster.Node, cluster.Listener, int) (string, error) { return "", nil })
+	s.Nodes = cluster.Faults{}.Nodes(nodes, func(int) bool { return true })
+	s.ReplacesControllers = p.isCombined() // the operator replaces other controllers, see drawChange
 	return s
 }
 
@@ -131,10 +158,10 @@ func (p Plan) rounds() []chaos.Round {
 		}
 		round := s.Round(n)
 		if draw.IntN(blackoutEvery) == 0 {
-			round = drawBlackout(draw)
+			round = p.drawBlackout(draw)
 		}
 		if draw.IntN(changeEvery) == 0 {
-			round = append(round, drawChange(draw))
+			round = append(round, p.drawChange(draw))
 			slices.SortStableFunc(round, func(a, b chaos.Event) int { return cmp.Compare(a.At, b.At) })
 		}
 		rounds = append(rounds, round)
@@ -143,15 +170,16 @@ func (p Plan) rounds() []chaos.Round {
 }
 
 // drawBlackout returns a round in which the last copy of some data is at risk. Independent faults rarely combine in this way.
-func drawBlackout(draw *rand.Rand) chaos.Round {
+func (p Plan) drawBlackout(draw *rand.Rand) chaos.Round {
 	event := func(atMs, forMs int, kind chaos.Kind, node int) chaos.Event {
 		return chaos.Event{At: time.Duration(atMs) * time.Millisecond, For: time.Duration(forMs) * time.Millisecond, Fault: chaos.Fault{Kind: kind, Node: strconv.Itoa(node)}}
 	}
 	order, gap := draw.Perm(3), draw.IntN(600)
-	if draw.IntN(3) == 0 { // all controllers lose power
+	// All controllers lose power. If they are brokers too, only synced records outlast this.
+	if draw.IntN(3) == 0 && (!p.isCombined() || p.flavour() == syncedFlavour) {
 		var round chaos.Round
 		for _, i := range order {
-			round = append(round, event(0, 100+draw.IntN(1000), chaos.PowerLoss, firstController+i))
+			round = append(round, event(0, 100+draw.IntN(1000), chaos.PowerLoss, p.firstController()+i))
 		}
 		return round
 	}
@@ -163,11 +191,13 @@ func drawBlackout(draw *rand.Rand) chaos.Round {
 }
 
 // drawChange returns a change by the operator. It begins while the faults of the round begin.
-func drawChange(draw *rand.Rand) chaos.Event {
+func (p Plan) drawChange(draw *rand.Rand) chaos.Event {
 	f := chaos.Fault{Kind: move, Node: fmt.Sprintf("%s-%d", topic, draw.IntN(partitions))}
 	switch draw.IntN(6) {
 	case 0:
-		f = chaos.Fault{Kind: replace, Node: fmt.Sprintf("controller-%d", firstController+draw.IntN(controllers))}
+		if !p.isCombined() { // a second broker would lose its data in the round
+			f = chaos.Fault{Kind: replace, Node: fmt.Sprintf("controller-%d", p.firstController()+draw.IntN(controllers))}
+		}
 	case 1, 2:
 		f = chaos.Fault{Kind: transfer, Node: "quorum"}
 	}

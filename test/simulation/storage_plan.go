@@ -163,6 +163,9 @@ func (d storageDraw) anyFile(at time.Duration) chaos.Round {
 	case 2, 3:
 		f.Partition = tableTopic + "-0"
 	}
+	if d.plan.isCombined() && f.Partition == "" { // the simulated stores of Raft are not the real ones
+		f.Partition = chaos.AnyPartition
+	}
 	return chaos.Round{
 		{At: at, For: d.millis(100, 3000), Fault: chaos.Fault{Kind: chaos.Kill, Node: f.Node}},
 		{At: at + time.Millisecond, Shape: "any file", Fault: f},

@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
+	"github.com/quorate/quorate/internal/waittest"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
@@ -408,13 +409,7 @@ func (tb *testBroker) end(t testing.TB) {
 // eventually waits until the condition is true. It uses the clock of the synctest bubble.
 func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	for range 600 {
-		if condition() {
-			return
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-	t.Fatalf("30 s have passed without: %s", what)
+	waittest.Pauses{Min: 50 * time.Millisecond, Max: 50 * time.Millisecond}.For(t, 30*time.Second, what, waittest.True(condition))
 }
 
 // awaitReady waits until brokers are ready.

@@ -15,6 +15,7 @@ import (
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
 	"github.com/quorate/quorate/internal/security/certs"
+	"github.com/quorate/quorate/internal/waittest"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 	"github.com/quorate/quorate/quorum"
@@ -289,19 +290,7 @@ const (
 // Eventually calls check until it returns nil. The test fails if this takes longer than eventuallyMax.
 func Eventually(t testing.TB, what string, check func() error) {
 	t.Helper()
-	deadline := time.NewTimer(eventuallyMax)
-	defer deadline.Stop()
-	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
-		err := check()
-		if err == nil {
-			return
-		}
-		select {
-		case <-deadline.C:
-			t.Fatalf("%s: not within %v: %v", what, eventuallyMax, err)
-		case <-time.After(pause):
-		}
-	}
+	waittest.Pauses{Min: pauseMin, Max: pauseMax}.For(t, eventuallyMax, what, check)
 }
 
 // Running reports whether the member's node runs.

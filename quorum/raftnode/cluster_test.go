@@ -20,6 +20,7 @@ import (
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
 	"github.com/quorate/quorate/internal/loglimit"
+	"github.com/quorate/quorate/internal/waittest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -257,18 +258,9 @@ func until(t *testing.T, limit time.Duration, what string, condition func() bool
 }
 
 func eventually(limit time.Duration, condition func() bool) bool {
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	for !condition() {
-		select {
-		case <-ticker.C:
-		case <-timer.C:
-			return condition()
-		}
-	}
-	return true
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	return waittest.Pauses{Min: 5 * time.Millisecond, Max: 5 * time.Millisecond}.Until(ctx, waittest.True(condition)) == nil || condition()
 }
 
 // leader waits until one of the given members, or any member, leads and has committed an entry in its term.

@@ -82,7 +82,7 @@ bench: ## run the benchmarks; prints medians of COUNT=7 runs
 	@.ci/bench $(COUNT)
 
 acceptance: ## run the failover tests and check their time limits; needs an idle machine
-	QUORATE_ACCEPTANCE=1 go test -count=1 -v -timeout 30m -run 'TestKillPartitionLeader|TestActiveController|TestPausedFollower|TestAllDie|TestMovesSurvive|TestWipedLeader' ./test/cluster
+	QUORATE_ACCEPTANCE=1 go test -count=1 -v -timeout 30m -run 'TestKillPartitionLeader|TestActiveController|TestPausedFollower|TestAllNodesDie|TestMovesSurvive|TestWipedLeader|TestFollowerShrink' -p 1 ./cmd/quorate ./test/cluster
 
 chaos: ## inject random faults into real clusters: ROUNDS=20 KILLS=200 SEED= FAULTS='kill cut' SECURE=1
 	@.ci/chaos '$(ROUNDS)' '$(KILLS)' '$(SEED)' '$(FAULTS)' '$(SECURE)'

@@ -16,7 +16,7 @@ import (
 
 	"github.com/quorate/quorate/broker/log/logtest"
 	"github.com/quorate/quorate/fsm/image"
-	"github.com/quorate/quorate/internal/env"
+	"github.com/quorate/quorate/internal/waittest"
 	"github.com/quorate/quorate/test/quoratetest"
 )
 
@@ -42,10 +42,7 @@ func withDisks(t *testing.T, test func(*disks), options ...quoratetest.Option) {
 
 func (d *disks) run(line string) (code int, output string) {
 	var out bytes.Buffer
-	e := env.OS("")
-	e.Network = d.Access().Network
-	a := &app{stdout: &out, stderr: &out, environ: []string{"QUORATE_CONTROLLERS=" + strings.Join(d.Access().Controllers, ",")}, env: e, location: time.UTC}
-	return a.run(d.t.Context(), strings.Fields(line)), out.String()
+	return appOf(d.Cluster, &out, &out).run(d.t.Context(), strings.Fields(line)), out.String()
 }
 
 func matches(code int, out string, wantCode int, want []string) bool {
@@ -75,13 +72,7 @@ func (d *disks) soon(line string, wantCode int, want ...string) {
 
 func (d *disks) until(check func() error) {
 	d.t.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(250 * time.Millisecond) {
-		if err := check(); err == nil {
-			return
-		} else if time.Now().After(end) {
-			d.t.Fatal(err)
-		}
-	}
+	waittest.Pauses{Min: 250 * time.Millisecond, Max: 250 * time.Millisecond}.For(d.t, time.Minute, "the condition", check)
 }
 
 func valueAt(partition int32, offset int64) string {

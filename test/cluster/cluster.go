@@ -11,11 +11,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	model "github.com/quorate/quorate/internal/cluster"
+	"github.com/quorate/quorate/internal/waittest"
+	"github.com/quorate/quorate/test/quoratetest"
 )
 
 const (
@@ -24,6 +29,8 @@ const (
 	// stopWait is the time limit for the end of dev. It is a little longer than the time that dev has to stop its
 	// nodes.
 	stopWait = 45 * time.Second
+	// checkPause is the pause between two checks of a condition. Most checks start a command.
+	checkPause = 50 * time.Millisecond
 	// commandWait is the time limit for one command.
 	commandWait = 60 * time.Second
 )
@@ -73,10 +80,15 @@ type Cluster struct {
 	dev    *exec.Cmd
 	exited chan struct{}
 	output *lockedBuffer
+	began  time.Time
+	// memory and command replace the processes in a [Scenario].
+	memory  *quoratetest.Cluster
+	command Command
 
 	mu sync.Mutex
 	// restarted contains the pid of the last process that the test has started for each node.
 	restarted map[int]int
+	faults    model.Faults
 }
 
 var build struct {
@@ -162,7 +174,7 @@ func Start(t testing.TB, o Options) *Cluster {
 	if o.Secure {
 		args = append(args, "--secure")
 	}
-	c := &Cluster{Dir: dir, Binary: o.Binary, exited: make(chan struct{}), output: &lockedBuffer{}}
+	c := &Cluster{Dir: dir, Binary: o.Binary, exited: make(chan struct{}), output: &lockedBuffer{}, began: time.Now()}
 	c.dev = exec.Command(o.Binary, args...)
 	c.dev.Env = append(os.Environ(), o.Env...)
 	c.dev.Stdout, c.dev.Stderr = c.output, c.output
@@ -283,20 +295,6 @@ func (c *Cluster) Signal(t testing.TB, id int, sig syscall.Signal) {
 	}
 }
 
-// Kill kills a node with SIGKILL and waits until its process has ended.
-func (c *Cluster) Kill(t testing.TB, id int) {
-	t.Helper()
-	n := c.Node(t, id)
-	pid := c.pid(n)
-	c.Signal(t, id, syscall.SIGKILL)
-	Eventually(t, 20*time.Second, "the process has exited", func() error {
-		if !gone(pid) {
-			return fmt.Errorf("pid %d", pid)
-		}
-		return nil
-	})
-}
-
 // gone reports whether a process has completely ended. A zombie process has not: its main thread has ended, but other
 // threads may still hold the lock of the data directory.
 func gone(pid int) bool {
@@ -304,14 +302,9 @@ func gone(pid int) bool {
 	return errors.Is(err, os.ErrNotExist)
 }
 
-// Pause stops a node with SIGSTOP, and Resume continues it.
-func (c *Cluster) Pause(t testing.TB, id int)  { t.Helper(); c.Signal(t, id, syscall.SIGSTOP) }
-func (c *Cluster) Resume(t testing.TB, id int) { t.Helper(); c.Signal(t, id, syscall.SIGCONT) }
-
-// Restart starts a node that has ended, with its original command line and additional environment variables.
-func (c *Cluster) Restart(t testing.TB, id int, env ...string) *exec.Cmd {
+// start starts a node that has ended.
+func (c *Cluster) start(t testing.TB, n Node, env []string) *exec.Cmd {
 	t.Helper()
-	n := c.Node(t, id)
 	log, err := os.OpenFile(n.Log, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {
 		t.Fatal(err)
@@ -328,7 +321,7 @@ func (c *Cluster) Restart(t testing.TB, id int, env ...string) *exec.Cmd {
 	if c.restarted == nil {
 		c.restarted = map[int]int{}
 	}
-	c.restarted[id] = cmd.Process.Pid
+	c.restarted[n.ID] = cmd.Process.Pid
 	c.mu.Unlock()
 	done := make(chan struct{})
 	go func() { _ = cmd.Wait(); close(done) }()
@@ -348,6 +341,9 @@ func (c *Cluster) CLI(t testing.TB, args ...string) (stdout, stderr string, code
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), commandWait)
 	defer cancel()
+	if c.memory != nil {
+		return c.command(ctx, c.memory, args)
+	}
 	cmd := exec.CommandContext(ctx, c.Binary, append(args, "--cluster", c.Dir)...)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
@@ -369,9 +365,32 @@ func (c *Cluster) Must(t testing.TB, args ...string) string {
 	return out
 }
 
+// spaces matches the space between two columns of a table.
+var spaces = regexp.MustCompile(" {2,}")
+
+// Does runs a command line, and checks its exit code and that its output contains each of the texts. In the compared and
+// the returned output, columns of a table are separated by one space.
+func (c *Cluster) Does(t testing.TB, line string, code int, texts ...string) string {
+	t.Helper()
+	out, errs, got := c.CLI(t, strings.Fields(line)...)
+	out = spaces.ReplaceAllString(out, " ")
+	if got != code {
+		t.Fatalf("quorate %s: exit %d, expected %d\n%s%s", line, got, code, out, errs)
+	}
+	for _, text := range texts {
+		if !strings.Contains(out+errs, text) {
+			t.Errorf("quorate %s: no %q in\n%s%s", line, text, out, errs)
+		}
+	}
+	return out
+}
+
 // LogOf returns the log of a node.
 func (c *Cluster) LogOf(t testing.TB, id int) string {
 	t.Helper()
+	if c.memory != nil {
+		return c.memory.Log(id)
+	}
 	data, err := os.ReadFile(c.Node(t, id).Log)
 	if err != nil {
 		t.Fatal(err)
@@ -383,21 +402,7 @@ func (c *Cluster) LogOf(t testing.TB, id int) string {
 // error.
 func Eventually(t testing.TB, limit time.Duration, what string, check func() error) {
 	t.Helper()
-	deadline := time.NewTimer(limit)
-	defer deadline.Stop()
-	pause := time.NewTicker(50 * time.Millisecond)
-	defer pause.Stop()
-	for {
-		err := check()
-		if err == nil {
-			return
-		}
-		select {
-		case <-deadline.C:
-			t.Fatalf("%s: not within %v: %v", what, limit, err)
-		case <-pause.C:
-		}
-	}
+	waittest.Pauses{Min: checkPause, Max: checkPause}.For(t, limit, what, check)
 }
 
 type lockedBuffer struct {

@@ -14,6 +14,9 @@
 //	w.Stop(t)
 //	c.VerifyAcknowledged(t, w)
 //
+// The tests here need signals, real files, descriptors or the command line. Other tests of whole clusters are a [Scenario]
+// in cmd/quorate, which runs in virtual time.
+//
 // A [Hook] kills a process exactly when it reaches a point in the code. The points are the calls of env.At:
 //
 //	h := cluster.NewHook(t, "log.roll.begin")

@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -114,23 +113,6 @@ func (h *Hook) AwaitKill(t testing.TB, limit time.Duration) int {
 	return pid
 }
 
-// KillIfAlive kills a node and waits until its process has ended. It returns false if the node did not run.
-func (c *Cluster) KillIfAlive(t testing.TB, id int) bool {
-	t.Helper()
-	n := c.Node(t, id)
-	pid := c.pid(n)
-	if !c.runs(pid, n) || syscall.Kill(pid, syscall.SIGKILL) != nil {
-		return false
-	}
-	Eventually(t, 20*time.Second, "the process has exited", func() error {
-		if !gone(pid) {
-			return fmt.Errorf("pid %d", pid)
-		}
-		return nil
-	})
-	return true
-}
-
 // NodeOf returns the id of the node to which a process belongs, or belonged before it ended.
 func (c *Cluster) NodeOf(t testing.TB, pid int) int {
 	t.Helper()
@@ -146,6 +128,9 @@ func (c *Cluster) NodeOf(t testing.TB, pid int) int {
 // Readyz returns nil if a node is ready. Otherwise the error contains the reason.
 func (c *Cluster) Readyz(t testing.TB, id int) error {
 	t.Helper()
+	if c.memory != nil {
+		return c.memory.Ready(id)
+	}
 	if err := readyz(c.Node(t, id).Addresses["http"]); err != nil {
 		return fmt.Errorf("node %d: %w", id, err)
 	}

@@ -41,7 +41,7 @@ func TestFollowerShrinkAcrossControllerDeath(t *testing.T) {
 	})
 	took := time.Since(killed).Round(10 * time.Millisecond)
 	t.Logf("committed by the next controller after %v", took)
-	if acceptance && took > 3*time.Second {
+	if cluster.Timed() && took > 3*time.Second {
 		t.Errorf("committed after %v, want at most 3 s", took)
 	}
 	wantStep(t, "shrink", before, smaller, len(before.ISR)-1)

@@ -6,9 +6,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
+
+	model "github.com/quorate/quorate/internal/cluster"
 )
 
 // StartController formats and starts a controller that is not a member of the quorum yet. The controller is added to
@@ -19,14 +20,14 @@ func (c *Cluster) StartController(t testing.TB, id int) Node {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
+	planned := planControllers(t, 1).Nodes[0]
+	planned.ID, planned.DataDir = id, filepath.Join(dir, "data")
+	a := planned.Addresses
 	n := Node{
-		ID: id, Roles: []string{"controller"}, DataDir: filepath.Join(dir, "data"), Log: filepath.Join(dir, "log"),
-		Addresses: map[string]string{"grpc": freeAddress(t), "raft": freeAddress(t), "http": freeAddress(t)},
+		ID: id, Roles: planned.Roles(), DataDir: planned.DataDir, Log: filepath.Join(dir, "log"),
+		Addresses: map[string]string{"grpc": a[model.GRPC], "raft": a[model.Raft], "http": a[model.HTTP]},
 	}
-	config := filepath.Join(dir, "server.properties")
-	text := fmt.Sprintf("process.roles=controller\nnode.id=%d\nlog.dirs=%s\nlisteners=GRPC://%s,RAFT://%s,HTTP://%s\n"+
-		"controller.quorum.bootstrap.servers=%s\n", id, n.DataDir, n.Addresses["grpc"], n.Addresses["raft"], n.Addresses["http"],
-		strings.Join(c.Controllers, ","))
+	config, text := filepath.Join(dir, "server.properties"), c.plan().Properties(planned)
 	if err := os.WriteFile(config, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}

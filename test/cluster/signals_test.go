@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bufio"
+	"fmt"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -141,4 +142,30 @@ func TestDevKeepsHangupIgnored(t *testing.T) {
 	}
 	p.signal(t, syscall.SIGTERM)
 	p.stopped(t)
+}
+
+// A leader that shuts down moves its leadership first. All records that it acknowledged exist afterwards, and producers
+// continue.
+func TestLeaderHandsOverBeforeItStops(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, cluster.Options{})
+	c.Must(t, "topic", "create", "orders", "--partitions", "3", "--replication-factor", "3")
+	w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 1, Plain: 1})
+	w.AwaitAcks(t, 50)
+	leader := c.Leader(t, "orders", 0)
+	c.Signal(t, leader, syscall.SIGTERM)
+	cluster.Eventually(t, 60*time.Second, "another leader", func() error {
+		p, err := c.PartitionOf(t, "orders", 0)
+		if err == nil && (p.Leader < 0 || p.Leader == leader) {
+			err = fmt.Errorf("%+v", p)
+		}
+		return err
+	})
+	acked := len(w.Acks())
+	w.AwaitAcks(t, acked+50)
+	c.AwaitGone(t, leader)
+	c.Restart(t, leader)
+	c.WholeISRs(t, 60*time.Second)
+	w.Stop(t)
+	c.VerifyAcknowledged(t, w)
 }

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	model "github.com/quorate/quorate/internal/cluster"
 )
 
 // Solo is a controller that the test formats and starts itself, without `quorate dev`. It is usually the only node of
@@ -36,28 +38,31 @@ func NewSolo(t testing.TB) *Solo {
 // NewControllers writes the configurations of the controllers of one cluster. It neither formats nor starts them.
 func NewControllers(t testing.TB, count int) []*Solo {
 	t.Helper()
+	p := planControllers(t, count)
+	p.ClusterID = uuid(t)
 	var all []*Solo
-	var initial, bootstrap []string
-	clusterID := uuid(t)
-	for i := range count {
-		s := &Solo{ID: 1001 + i, Dir: t.TempDir(), binary: Build(t), ClusterID: clusterID, Directory: uuid(t)}
+	var initial []string
+	for _, n := range p.Nodes {
+		a := n.Addresses
+		s := &Solo{ID: n.ID, Dir: t.TempDir(), binary: Build(t), ClusterID: p.ClusterID, Directory: uuid(t), GRPC: a[model.GRPC], Raft: a[model.Raft], HTTP: a[model.HTTP]}
 		s.Config, s.DataDir = filepath.Join(s.Dir, "server.properties"), filepath.Join(s.Dir, "home", "data")
-		if err := os.Mkdir(filepath.Dir(s.DataDir), 0o755); err != nil {
+		n.DataDir = s.DataDir
+		if err := errors.Join(os.Mkdir(filepath.Dir(s.DataDir), 0o755), os.WriteFile(s.Config, []byte(p.Properties(n)), 0o644)); err != nil {
 			t.Fatal(err)
 		}
-		s.GRPC, s.Raft, s.HTTP = freeAddress(t), freeAddress(t), freeAddress(t)
-		initial, bootstrap = append(initial, fmt.Sprintf("%d@%s:%s", s.ID, s.Raft, s.Directory)), append(bootstrap, s.GRPC)
-		all = append(all, s)
+		all, initial = append(all, s), append(initial, fmt.Sprintf("%d@%s:%s", s.ID, s.Raft, s.Directory))
 	}
 	for _, s := range all {
 		s.initial = strings.Join(initial, ",")
-		text := fmt.Sprintf("process.roles=controller\nnode.id=%d\nlog.dirs=%s\nlisteners=GRPC://%s,RAFT://%s,HTTP://%s\n"+
-			"controller.quorum.bootstrap.servers=%s\n", s.ID, s.DataDir, s.GRPC, s.Raft, s.HTTP, strings.Join(bootstrap, ","))
-		if err := os.WriteFile(s.Config, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
 	}
 	return all
+}
+
+// planControllers returns the plan of controllers on free ports.
+func planControllers(t testing.TB, count int) model.Plan {
+	t.Helper()
+	p, _ := model.Shape{Controllers: count}.Plan("", func(model.Node, model.Listener, int) (string, error) { return freeAddress(t), nil })
+	return p
 }
 
 // Format returns the command-line arguments that format the data directory.

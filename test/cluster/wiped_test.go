@@ -33,14 +33,16 @@ type elected struct {
 // without an unclean election. An unclean election reports what may be lost and restores the older data. There are two
 // cases: the directory is formatted again with the same node id, or emptied except for meta.properties.
 func TestWipedLeader(t *testing.T) {
-	parallelUnlessTimed(t)
+	if !cluster.Timed() {
+		t.Parallel()
+	}
 	cluster.Build(t)
 	began := time.Now()
 	c := cluster.Start(t, cluster.Options{Set: []string{"broker.session.timeout.ms=5000", "broker.heartbeat.interval.ms=500"}})
 	loseTheOnlyMember(t, c, "formatted", formatAgain, true)
 	loseTheOnlyMember(t, c, "emptied", emptyDirectory, false)
 	t.Logf("both cases took %v", time.Since(began).Round(time.Second))
-	if took := time.Since(began); acceptance && took > 45*time.Second {
+	if took := time.Since(began); cluster.Timed() && took > 45*time.Second {
 		t.Errorf("took %v, want at most 45s", took)
 	}
 }
@@ -131,31 +133,6 @@ func electTheOlder(t *testing.T, c *cluster.Cluster, topic string, wiped int, ke
 			t.Errorf("the wiped broker reports %+v", r)
 		}
 	}
-}
-
-// A partition is created on a broker that has just crashed. The broker never had a log for it, so nothing is lost, and
-// the broker becomes leader when it returns, without an operator.
-func TestLogThatWasNeverCreated(t *testing.T) {
-	t.Parallel()
-	c := cluster.Start(t, cluster.Options{Set: []string{"broker.session.timeout.ms=5000", "broker.heartbeat.interval.ms=500"}})
-	o := operator{t, c}
-	epoch := c.BrokerEpoch(t, 3)
-	c.Pause(t, 3) // a killed broker would be fenced at once, and get no partition
-	o.does("topic create lone --replica-assignment 3 --no-wait", 0)
-	c.Kill(t, 3)
-	c.AwaitBroker(t, 3, "FENCED")
-	if p, err := c.PartitionOf(t, "lone", 0); err != nil || p.Leader >= 0 {
-		t.Fatalf("%+v %v, want no leader", p, err)
-	}
-	c.Restart(t, 3)
-	awaitRestart(t, c, 3, epoch)
-	if leader := c.Leader(t, "lone", 0); leader != 3 {
-		t.Errorf("broker %d leads", leader)
-	}
-	w := c.StartWriters(t, "lone", cluster.WriterOptions{Idempotent: 1})
-	w.AwaitAcks(t, 20)
-	w.Stop(t)
-	c.VerifyAcknowledged(t, w)
 }
 
 // awaitRestart waits until a broker is unfenced with a newer broker epoch than before, and returns the epoch.

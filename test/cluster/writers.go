@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"testing"
@@ -29,6 +30,9 @@ type Writers struct {
 
 // Access returns how clients connect to the cluster.
 func (c *Cluster) Access() chaos.Access {
+	if c.memory != nil {
+		return c.memory.Access()
+	}
 	return chaos.Access{ClusterID: c.ClusterID, Kafka: c.Kafka, Controllers: c.Controllers, Network: env.OS("").Network}
 }
 
@@ -46,6 +50,9 @@ func (c *Cluster) Client(t testing.TB, opts ...kgo.Opt) *kgo.Client {
 // StartWriters starts producers that write to a topic. They also stop when the test ends.
 func (c *Cluster) StartWriters(t testing.TB, topic string, o WriterOptions) *Writers {
 	t.Helper()
+	if c.memory != nil {
+		o.Pause = cmp.Or(o.Pause, virtualPause)
+	}
 	p, err := chaos.StartProducers(c.Access(), topic, o)
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package cluster_test
+package main_test
 
 import (
 	"context"
@@ -19,11 +19,13 @@ import (
 // An unmodified Kafka client administers a cluster: partitions, configs, elections, reassignments and their cancel, the
 // quorum, the registration of a failed broker, and topics that are created by producing.
 func TestOperateByKafkaClient(t *testing.T) {
-	t.Parallel()
-	c := cluster.Start(t, cluster.Options{Brokers: 4, Set: []string{
+	scenario(t, cluster.Options{Brokers: 4, Set: []string{
 		"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500",
 		"auto.leader.rebalance.enable=false",
-	}})
+	}}, testOperateByKafkaClient)
+}
+
+func testOperateByKafkaClient(t *testing.T, c *cluster.Cluster) {
 	client := c.Client(t, kgo.AllowAutoTopicCreation())
 	defer client.Close()
 	adm := kadm.NewClient(client)

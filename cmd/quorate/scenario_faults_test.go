@@ -1,10 +1,9 @@
-package cluster_test
+package main_test
 
 import (
 	"fmt"
 	"regexp"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -17,8 +16,10 @@ var quick = []string{"broker.session.timeout.ms=3000", "broker.heartbeat.interva
 // The members of an ISR fail one after the other. The partition gets a leader again, without an operator, when the last
 // of them returns, and not before.
 func TestLastMemberReturns(t *testing.T) {
-	t.Parallel()
-	c := cluster.Start(t, cluster.Options{Set: append(slices.Clone(quick), "min.insync.replicas=1")})
+	scenario(t, cluster.Options{Set: append(slices.Clone(quick), "min.insync.replicas=1")}, testLastMemberReturns)
+}
+
+func testLastMemberReturns(t *testing.T, c *cluster.Cluster) {
 	c.Must(t, "topic", "create", "orders", "--partitions", "1", "--replication-factor", "3")
 	w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 1})
 	w.AwaitAcks(t, 50)
@@ -72,8 +73,10 @@ func awaitPartition(t *testing.T, c *cluster.Cluster, what string, ok func(clust
 // old session has ended, and it leads nothing until then. Afterwards it has a new broker epoch, and its
 // partitions have higher leader epochs.
 func TestCrashAndRestartWithinTheSession(t *testing.T) {
-	t.Parallel()
-	c := cluster.Start(t, cluster.Options{Set: quick})
+	scenario(t, cluster.Options{Set: quick}, testCrashAndRestartWithinTheSession)
+}
+
+func testCrashAndRestartWithinTheSession(t *testing.T, c *cluster.Cluster) {
 	c.Must(t, "topic", "create", "orders", "--partitions", "1", "--replication-factor", "3")
 	w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 1, Plain: 1})
 	w.AwaitAcks(t, 50)
@@ -83,6 +86,7 @@ func TestCrashAndRestartWithinTheSession(t *testing.T) {
 	}
 	epoch := c.BrokerEpoch(t, before.Leader)
 	c.Kill(t, before.Leader)
+	<-time.After(100 * time.Millisecond) // a process needs time to start, unlike a node in memory
 	c.Restart(t, before.Leader)
 	awaitPartition(t, c, "another leader", func(p cluster.Partition) bool { return p.Leader >= 0 && p.Leader != before.Leader })
 	c.WholeISRs(t, 60*time.Second)
@@ -106,22 +110,32 @@ func TestCrashAndRestartWithinTheSession(t *testing.T) {
 	c.VerifyAcknowledged(t, w)
 }
 
-// A leader that shuts down moves its leadership first. All records that it acknowledged exist afterwards, and producers
-// continue.
-func TestLeaderHandsOverBeforeItStops(t *testing.T) {
-	t.Parallel()
-	c := cluster.Start(t, cluster.Options{})
-	c.Must(t, "topic", "create", "orders", "--partitions", "3", "--replication-factor", "3")
-	w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 1, Plain: 1})
-	w.AwaitAcks(t, 50)
-	leader := c.Leader(t, "orders", 0)
-	c.Signal(t, leader, syscall.SIGTERM)
-	awaitPartition(t, c, "another leader", func(p cluster.Partition) bool { return p.Leader >= 0 && p.Leader != leader })
-	acked := len(w.Acks())
-	w.AwaitAcks(t, acked+50)
-	c.AwaitGone(t, leader)
-	c.Restart(t, leader)
-	c.WholeISRs(t, 60*time.Second)
+// A partition is created on a broker that has just crashed. The broker never had a log for it, so nothing is lost, and
+// the broker becomes leader when it returns, without an operator.
+func TestLogThatWasNeverCreated(t *testing.T) {
+	scenario(t, cluster.Options{Set: []string{"broker.session.timeout.ms=5000", "broker.heartbeat.interval.ms=500"}}, testLogThatWasNeverCreated)
+}
+
+func testLogThatWasNeverCreated(t *testing.T, c *cluster.Cluster) {
+	o := operator{t, c}
+	epoch := c.BrokerEpoch(t, 3)
+	c.Pause(t, 3) // a killed broker would be fenced at once, and get no partition
+	o.does("topic create lone --replica-assignment 3 --no-wait", 0)
+	c.Kill(t, 3)
+	c.AwaitBroker(t, 3, "FENCED")
+	if p, err := c.PartitionOf(t, "lone", 0); err != nil || p.Leader >= 0 {
+		t.Fatalf("%+v %v, want no leader", p, err)
+	}
+	c.Restart(t, 3)
+	c.AwaitBroker(t, 3, "UNFENCED")
+	if now := c.BrokerEpoch(t, 3); now == epoch {
+		t.Errorf("the broker still has the epoch %d", epoch)
+	}
+	if leader := c.Leader(t, "lone", 0); leader != 3 {
+		t.Errorf("broker %d leads", leader)
+	}
+	w := c.StartWriters(t, "lone", cluster.WriterOptions{Idempotent: 1})
+	w.AwaitAcks(t, 20)
 	w.Stop(t)
 	c.VerifyAcknowledged(t, w)
 }

@@ -1,4 +1,4 @@
-package cluster_test
+package main_test
 
 import (
 	"encoding/json"
@@ -44,10 +44,10 @@ type movesOf struct {
 // A plan moves a hundred partitions while producers run and the active controller is killed twice. Then half of another
 // plan is cancelled.
 func TestMovesSurviveTheActiveController(t *testing.T) {
-	parallelUnlessTimed(t)
-	cluster.Build(t)
-	began := time.Now()
-	c := cluster.Start(t, cluster.Options{Brokers: 4, Set: []string{"broker.session.timeout.ms=5000", "broker.heartbeat.interval.ms=500"}})
+	scenario(t, cluster.Options{Brokers: 4, Set: []string{"broker.session.timeout.ms=5000", "broker.heartbeat.interval.ms=500"}}, testMovesSurviveTheActiveController)
+}
+
+func testMovesSurviveTheActiveController(t *testing.T, c *cluster.Cluster) {
 	o := operator{t, c}
 	const topic = "orders"
 	rotations := func(ids ...int) func(int) []int {
@@ -78,7 +78,7 @@ func TestMovesSurviveTheActiveController(t *testing.T) {
 	}
 	c.Resume(t, 4)
 	awaitMoved(t, c, topic, after)
-	t.Logf("moved after %v", time.Since(began).Round(time.Second))
+	t.Logf("moved after %v", c.Age().Round(time.Second))
 	w.AwaitAcks(t, len(w.Acks())+200)
 
 	// Apply another plan, then change the target of a quarter of its partitions, then cancel half of it.
@@ -103,8 +103,8 @@ func TestMovesSurviveTheActiveController(t *testing.T) {
 	w.Stop(t)
 	c.VerifyReplicas(t, topic, w.Acks(), nil)
 	c.SameDumps(t)
-	t.Logf("complete after %v", time.Since(began).Round(time.Second))
-	if took := time.Since(began); acceptance && took > 90*time.Second {
+	t.Logf("complete after %v", c.Age().Round(time.Second))
+	if took := c.Age(); cluster.Timed() && took > 90*time.Second {
 		t.Errorf("took %v, want at most 90s", took)
 	}
 }

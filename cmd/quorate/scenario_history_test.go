@@ -1,4 +1,4 @@
-package cluster_test
+package main_test
 
 import (
 	"encoding/json"
@@ -50,11 +50,13 @@ func sameHistory(o operator, args, until string) string {
 // All controllers return the same history of a partition. In the meantime its leader crashes, the active controller
 // crashes, and the topic is deleted. The Raft logs are so short that most of the events are only in the history.
 func TestHistoryOfAPartition(t *testing.T) {
-	t.Parallel()
-	c := cluster.Start(t, cluster.Options{Set: []string{
+	scenario(t, cluster.Options{Set: []string{
 		"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500",
 		"metadata.log.snapshot.entries=20", "metadata.log.trailing.entries=5",
-	}})
+	}}, testHistoryOfAPartition)
+}
+
+func testHistoryOfAPartition(t *testing.T, c *cluster.Cluster) {
 	o := operator{t, c}
 	o.does("topic create orders --replica-assignment 3:1:2", 0)
 	dump := o.does("metadata dump", 0)

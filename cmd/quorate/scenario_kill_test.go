@@ -1,8 +1,7 @@
-package cluster_test
+package main_test
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -10,19 +9,8 @@ import (
 	"github.com/quorate/quorate/test/cluster"
 )
 
-// acceptance is set by `make acceptance`. Observation times are longer then, and limits on elapsed time are checked.
-// Otherwise the tests check only what is true on every machine, and log the rest.
-var acceptance = os.Getenv("QUORATE_ACCEPTANCE") != ""
-
-// parallelUnlessTimed lets a test run beside others, unless its limits on elapsed time are checked.
-func parallelUnlessTimed(t *testing.T) {
-	if !acceptance {
-		t.Parallel()
-	}
-}
-
 func observe(short, full time.Duration) time.Duration {
-	if acceptance {
+	if cluster.Timed() {
 		return full
 	}
 	return short
@@ -31,18 +19,17 @@ func observe(short, full time.Duration) time.Duration {
 // A partition leader crashes. No acknowledged record is lost, another replica becomes leader, and the crashed broker
 // joins the ISR again automatically.
 func TestKillPartitionLeader(t *testing.T) {
-	parallelUnlessTimed(t)
-	c := cluster.Start(t, cluster.Options{Set: []string{"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500"}})
+	scenario(t, cluster.Options{Set: []string{"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500"}}, testKillPartitionLeader)
+}
+
+func testKillPartitionLeader(t *testing.T, c *cluster.Cluster) {
 	c.Must(t, "topic", "create", "orders", "--partitions", "3", "--replication-factor", "3")
 	w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 2, Plain: 1})
 	w.AwaitAcks(t, 200)
 	leader := c.Leader(t, "orders", 0)
 	killed := time.Now()
 	c.Kill(t, leader)
-	cmd := c.Restart(t, leader)
-	if cmd.Process.Pid <= 0 {
-		t.Fatal("not started")
-	}
+	c.Restart(t, leader)
 	cluster.Eventually(t, 60*time.Second, "another running broker leads", func() error {
 		p, err := c.PartitionOf(t, "orders", 0)
 		if err == nil && (p.Leader < 0 || p.Leader == leader) {
@@ -51,7 +38,7 @@ func TestKillPartitionLeader(t *testing.T) {
 		return err
 	})
 	t.Logf("another leader after %v", time.Since(killed).Round(10*time.Millisecond))
-	if took := time.Since(killed); acceptance && took > 4500*time.Millisecond {
+	if took := time.Since(killed); cluster.Timed() && took > 4500*time.Millisecond {
 		t.Errorf("leader after %v, want at most the session time-out, 1 s and the time of a command", took)
 	}
 	c.WholeISRs(t, 90*time.Second)
@@ -62,63 +49,67 @@ func TestKillPartitionLeader(t *testing.T) {
 // The active controller crashes or is paused, or the standby that forwards metadata to the partition leader is paused.
 // The longest gap between acknowledgements is at most 500 ms, or twice the usual one.
 func TestActiveControllerDiesOrPauses(t *testing.T) {
-	parallelUnlessTimed(t)
 	for _, how := range []string{"kill", "pause", "pause-standby"} {
 		t.Run(how, func(t *testing.T) {
-			parallelUnlessTimed(t)
-			c := cluster.Start(t, cluster.Options{})
-			c.Must(t, "topic", "create", "orders", "--partitions", "3", "--replication-factor", "3")
-			w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 2, Plain: 1})
-			w.AwaitAcks(t, 100)
-			before, after := observe(3*time.Second, 60*time.Second), observe(4*time.Second, 10*time.Second)
-			from := time.Now()
-			<-time.After(before)
-			active := c.Active(t)
-			victim := active
-			if how == "pause-standby" {
-				victim = standbyOf(t, c, active)
-			}
-			event := time.Now()
-			if how == "kill" {
-				c.Kill(t, victim)
-			} else {
-				c.Pause(t, victim)
-			}
-			n := 0
-			cluster.Eventually(t, 30*time.Second, "creates succeed again", func() error {
-				n++
-				_, errs, code := c.CLI(t, "topic", "create", fmt.Sprintf("after-%d", n), "--partitions", "1", "--replication-factor", "3", "--timeout", "5s", "--no-wait")
-				if code != 0 {
-					return fmt.Errorf("exit %d: %s", code, errs)
-				}
-				return nil
-			})
-			created := time.Since(event)
-			<-time.After(time.Until(event.Add(after)))
-			usual, worst := w.LongestGap(from, event), w.LongestGap(event, event.Add(after))
-			t.Logf("%s: longest gap %v before, %v after; create after %v", how, usual, worst, created)
-			if acceptance {
-				if bound := max(2*usual, 500*time.Millisecond); worst > bound {
-					t.Errorf("longest gap %v, want at most %v", worst, bound)
-				}
-				if created > 2*time.Second {
-					t.Errorf("first create after %v, want at most 2 s", created)
-				}
-			}
-			if how != "kill" {
-				c.Resume(t, victim)
-			}
-			c.WholeISRs(t, 60*time.Second)
-			w.Stop(t)
-			c.VerifyAcknowledged(t, w)
+			scenario(t, cluster.Options{}, func(t *testing.T, c *cluster.Cluster) { loseController(t, c, how) })
 		})
 	}
+}
+
+func loseController(t *testing.T, c *cluster.Cluster, how string) {
+	c.Must(t, "topic", "create", "orders", "--partitions", "3", "--replication-factor", "3")
+	w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 2, Plain: 1})
+	w.AwaitAcks(t, 100)
+	before, after := observe(3*time.Second, 60*time.Second), observe(4*time.Second, 10*time.Second)
+	from := time.Now()
+	<-time.After(before)
+	active := c.Active(t)
+	victim := active
+	if how == "pause-standby" {
+		victim = standbyOf(t, c, active)
+	}
+	event := time.Now()
+	if how == "kill" {
+		c.Kill(t, victim)
+	} else {
+		c.Pause(t, victim)
+	}
+	n := 0
+	cluster.Eventually(t, 30*time.Second, "creates succeed again", func() error {
+		n++
+		_, errs, code := c.CLI(t, "topic", "create", fmt.Sprintf("after-%d", n), "--partitions", "1", "--replication-factor", "3", "--timeout", "5s", "--no-wait")
+		if code != 0 {
+			return fmt.Errorf("exit %d: %s", code, errs)
+		}
+		return nil
+	})
+	created := time.Since(event)
+	<-time.After(time.Until(event.Add(after)))
+	usual, worst := w.LongestGap(from, event), w.LongestGap(event, event.Add(after))
+	t.Logf("%s: longest gap %v before, %v after; create after %v", how, usual, worst, created)
+	if cluster.Timed() {
+		if bound := max(2*usual, 500*time.Millisecond); worst > bound {
+			t.Errorf("longest gap %v, want at most %v", worst, bound)
+		}
+		if created > 2*time.Second {
+			t.Errorf("first create after %v, want at most 2 s", created)
+		}
+	}
+	if how != "kill" {
+		c.Resume(t, victim)
+	}
+	c.WholeISRs(t, 60*time.Second)
+	w.Stop(t)
+	c.VerifyAcknowledged(t, w)
 }
 
 // A follower is paused for less than its session time-out. The leader removes it from the ISR, and adds it again when
 // it has caught up.
 func TestPausedFollowerLeavesByLagAndReturns(t *testing.T) {
-	c := cluster.Start(t, cluster.Options{Set: []string{"replica.lag.time.max.ms=3000"}})
+	scenario(t, cluster.Options{Set: []string{"replica.lag.time.max.ms=3000"}}, testPausedFollowerLeavesByLagAndReturns)
+}
+
+func testPausedFollowerLeavesByLagAndReturns(t *testing.T, c *cluster.Cluster) {
 	c.Must(t, "topic", "create", "orders", "--partitions", "1", "--replication-factor", "3")
 	w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 1, Plain: 1})
 	w.AwaitAcks(t, 100)
@@ -158,8 +149,10 @@ func TestPausedFollowerLeavesByLagAndReturns(t *testing.T) {
 
 // A follower that is paused for longer than its session is fenced.
 func TestPausedFollowerIsFenced(t *testing.T) {
-	parallelUnlessTimed(t)
-	c := cluster.Start(t, cluster.Options{Set: []string{"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500"}})
+	scenario(t, cluster.Options{Set: []string{"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500"}}, testPausedFollowerIsFenced)
+}
+
+func testPausedFollowerIsFenced(t *testing.T, c *cluster.Cluster) {
 	c.Must(t, "topic", "create", "orders", "--partitions", "1", "--replication-factor", "3")
 	w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 1})
 	w.AwaitAcks(t, 50)
@@ -188,11 +181,13 @@ func TestPausedFollowerIsFenced(t *testing.T) {
 	c.VerifyAcknowledged(t, w)
 }
 
-// All six processes are killed at the same time and started again. Every topic and every acknowledged record exists,
+// All six nodes are killed at the same time and started again. Every topic and every acknowledged record exists,
 // and the images of the three controllers are identical.
 func TestAllNodesDieAndReturn(t *testing.T) {
-	t.Parallel()
-	c := cluster.Start(t, cluster.Options{})
+	scenario(t, cluster.Options{}, testAllNodesDieAndReturn)
+}
+
+func testAllNodesDieAndReturn(t *testing.T, c *cluster.Cluster) {
 	c.Must(t, "topic", "create", "orders", "--partitions", "6", "--replication-factor", "3")
 	w := c.StartWriters(t, "orders", cluster.WriterOptions{Idempotent: 2, Plain: 1})
 	w.AwaitAcks(t, 300)

@@ -55,7 +55,7 @@ func readSnapshot(r io.Reader, clusterID string) (*image.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	if clusterID != "" && header.ClusterId != clusterID {
+	if header.ClusterId != clusterID {
 		return nil, fmt.Errorf("metadata: snapshot of cluster %q, this broker belongs to %q", header.ClusterId, clusterID)
 	}
 	return im, nil

@@ -86,7 +86,7 @@ type Follower struct {
 
 // Config configures a Follower. Only Controllers is required.
 type Config struct {
-	// ClusterID is the broker's cluster. Empty means any cluster.
+	// ClusterID is the broker's cluster. Empty means the cluster of the first controller that answers.
 	ClusterID string
 	// ID is the broker's id, at least 0. A program that is not a broker uses [Watch].
 	ID image.BrokerID

@@ -24,8 +24,6 @@ type observer struct {
 	observe  Open
 	end      func(error)
 
-	// clusterID is the client's cluster, or else the cluster of the first stream.
-	clusterID string
 	// tried is the newest active controller to which the observer has changed. It changes once to each, because the address
 	// may be unreachable.
 	tried *controllerpb.ActiveController
@@ -35,9 +33,9 @@ type observer struct {
 
 func newObserver(c *client.Client, next *nextUpdate, end func(error)) *observer {
 	cfg := client.ConfigOf(c)
-	o := &observer{observe: via(c, controllerpb.MetadataStreamClient.Observe), end: end, clusterID: cfg.ClusterID, failed: map[string]error{}}
+	o := &observer{observe: via(c, controllerpb.MetadataStreamClient.Observe), end: end, failed: map[string]error{}}
 	o.follower = New(Config{
-		Controllers: c.Known(), Logger: cfg.Logger,
+		ClusterID: cfg.ClusterID, Controllers: c.Known(), Logger: cfg.Logger,
 		Taken: func(im *image.Image) {
 			if o.follower.isUp {
 				next.put(im, o.follower.entry)
@@ -53,7 +51,6 @@ func (o *observer) open(ctx context.Context, address string, r *controllerpb.Fol
 	if alarm := o.follower.Alarm(); alarm != "" {
 		o.end(fmt.Errorf("metadata: the watch cannot continue its image, start a new one: %s", alarm))
 	}
-	r.ClusterId = o.clusterID
 	stream, err := o.observe(ctx, address, r)
 	if err != nil {
 		return nil, o.fail(address, err)
@@ -133,7 +130,6 @@ func (s *observedStream) Recv() (*controllerpb.FollowFrame, error) {
 	}
 	clear(o.failed)
 	p := frame.GetPosition()
-	o.clusterID = cmp.Or(o.clusterID, p.GetClusterId())
 	active := p.GetActiveController()
 	isNew := cmp.Or(cmp.Compare(active.GetLineage(), o.tried.GetLineage()), cmp.Compare(active.GetControllerEpoch(), o.tried.GetControllerEpoch())) > 0
 	if isNew && active.GetAddress() != "" && active.GetNodeId() != p.GetNodeId() {

@@ -168,6 +168,9 @@ func (fw *session) takePosition(p *controllerpb.StreamPosition) error {
 		return err
 	}
 	fw.sent = there
+	if fo.clusterID == "" {
+		fo.clusterID = p.ClusterId
+	}
 	fo.quorum.observe(there.Lineage, image.NoOffset, p.ActiveController)
 	if there.Compare(at) == 0 {
 		if there.IsAlarm(at) {

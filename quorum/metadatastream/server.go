@@ -110,6 +110,8 @@ type follower struct {
 	broker int32
 	// isObserver is set for a caller of Observe, who receives no secrets and cannot cause an alarm.
 	isObserver bool
+	// needsClusterID is set if the request has none.
+	needsClusterID bool
 	// lineage, offset and chain are the broker's position in the log: the lineage (the history of the log since an
 	// offline recovery), the metadata offset and the checksum chain. Offset and chain are valid only within the
 	// lineage.
@@ -138,6 +140,7 @@ func (s *Server) Observe(r *controllerpb.FollowRequest, stream grpc.ServerStream
 
 func (s *Server) follow(r *controllerpb.FollowRequest, f *follower) error {
 	f.lineage, f.offset, f.chain = image.LineageNumber(r.GetLineage()), image.MetadataOffset(r.GetMetadataOffset()), image.Chain(r.GetChain())
+	f.needsClusterID = r.GetClusterId() == ""
 	if f.offset < image.NoOffset || f.lineage < 0 {
 		return invalid("the position has offset %d and lineage %d, but the lowest are -1 and 0", f.offset, f.lineage)
 	}
@@ -241,6 +244,9 @@ func (f *follower) catchUp() error {
 }
 
 func (f *follower) sendEntries(entries []*fsm.Entry) error {
+	if len(entries) == 0 { // the offset is inside the newest entry
+		return f.sendSnapshot()
+	}
 	for _, e := range entries {
 		err := f.sendEntry(e)
 		if errors.Is(err, errNotContinuous) {
@@ -368,7 +374,7 @@ func (f *follower) sendPosition() error {
 		MetadataOffset: int64(im.Offset()), Chain: uint64(im.Chain()), ControllerEpoch: state.ClaimTerm,
 		NodeId: int32(f.cfg.NodeID), ActiveController: f.node.ActiveController(), Lineage: int32(im.Lineage().Number),
 	}
-	if f.isObserver {
+	if f.needsClusterID {
 		p.ClusterId = f.cfg.ClusterID
 	}
 	return f.stream.Send(&controllerpb.FollowFrame{Frame: &controllerpb.FollowFrame_Position{Position: p}})

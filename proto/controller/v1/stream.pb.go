@@ -361,7 +361,7 @@ type StreamPosition struct {
 	// Id of the node that serves the stream, and the active controller if that node knows one.
 	NodeId           int32             `protobuf:"varint,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	ActiveController *ActiveController `protobuf:"bytes,5,opt,name=active_controller,json=activeController,proto3,oneof" json:"active_controller,omitempty"`
-	// Set by Observe.
+	// Set if the request has none.
 	ClusterId string `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// Lineage of the image. Offsets and chains can be compared only within one lineage.
 	Lineage       int32 `protobuf:"varint,20,opt,name=lineage,proto3" json:"lineage,omitempty"`

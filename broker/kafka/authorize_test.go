@@ -163,7 +163,7 @@ var rightsInKafka = map[string]string{
 	"write transaction,read group,read topic": "TxnOffsetCommit",
 	"describe transaction":                    "DescribeTransactions",
 
-	"alter cluster":            "ElectLeaders AlterPartitionAssignments UpdateFeatures UnregisterBroker AddRaftVoter RemoveRaftVoter WriteTxnMarkers CreateACLs DeleteACLs AlterUserSCRAMCredentials",
+	"alter cluster":            "ElectLeaders AlterPartitionAssignments UpdateFeatures UnregisterBroker AddRaftVoter RemoveRaftVoter UnregisterController WriteTxnMarkers CreateACLs DeleteACLs AlterUserSCRAMCredentials",
 	"describe cluster":         "ListPartitionReassignments DescribeQuorum DescribeLogDirs DescribeACLs DescribeUserSCRAMCredentials",
 	"describe-configs cluster": "ListConfigResources DescribeClientQuotas",
 	"alter-configs cluster":    "AlterClientQuotas",

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 
@@ -48,6 +49,28 @@ func (s *Server) removeRaftVoter(r *request) {
 			return refused(kerr.VoterNotFound.Code, *messageOf(err))
 		}
 		return err
+	})
+}
+
+// unregisterController succeeds for a controller that was removed from the quorum, because a removal also removes the
+// registration. It changes nothing. Errors:
+//   - CONTROLLER_ID_NOT_REGISTERED: the controller has never registered.
+//   - INVALID_REQUEST: the controller is registered.
+func (s *Server) unregisterController(r *request) {
+	id := r.body.(*kmsg.UnregisterControllerRequest).ControllerID
+	s.changeVoters(r, nil, configsWaitMillis, func(ctx context.Context, admin voterAdmin) error {
+		// This node may not have applied the removal yet, so the active controller is asked.
+		removal, err := admin.RemoveController(ctx, r.caller, &controllerpb.RemoveControllerRequest{ControllerId: id, Force: true, ValidateOnly: true})
+		known, isKnown := s.backend.Metadata.Image().Controller(image.BrokerID(id))
+		switch isStranger := codeOf(err) == kerr.VoterNotFound.Code; {
+		case err != nil && !isStranger:
+			return err
+		case isStranger && !isKnown:
+			return refused(kerr.ControllerIDNotRegistered.Code, fmt.Sprintf("controller %d is not registered: check the id", id))
+		case removal.GetWasRemoved() && (!isKnown || bytes.Equal(removal.GetDirectoryId(), known.DirectoryID[:])):
+			return nil
+		}
+		return invalidRequest("controller %d is registered, and only its removal from the quorum ends a registration: use remove-controller", id)
 	})
 }
 

@@ -104,6 +104,7 @@ func newTable() table {
 		{key: int16(kmsg.DescribeTopicPartitions), min: 0, max: 0, advertisedMin: 0, serial: true, handle: (*Server).describeTopicPartitions},
 		{key: int16(kmsg.AddRaftVoter), min: 0, max: 1, advertisedMin: 0, forwarded: true, serial: true, handle: (*Server).addRaftVoter},
 		{key: int16(kmsg.RemoveRaftVoter), min: 0, max: 0, advertisedMin: 0, forwarded: true, serial: true, handle: (*Server).removeRaftVoter},
+		{key: int16(kmsg.UnregisterController), min: 0, max: 0, advertisedMin: 0, forwarded: true, serial: true, handle: (*Server).unregisterController},
 	}}
 	for i := range t.entries {
 		e := &t.entries[i]

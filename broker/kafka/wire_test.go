@@ -73,6 +73,7 @@ func TestApiVersionsAdvertisesTheTable(t *testing.T) {
 		75:0-0
 		80:0-1
 		81:0-0
+		94:0-0
 	`), " ")
 	for version := range int16(5) {
 		req := at(kmsg.NewPtrApiVersionsRequest(), version)

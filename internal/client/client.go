@@ -80,7 +80,7 @@ func ConfigOf(c *Client) Config {
 }
 
 func (c *Client) dialOptions(node certs.Target) []grpc.DialOption {
-	network := recordingNetwork{c.cfg.TLS.Network(c.cfg.Network, node), c.dials}
+	network := recordingNetwork{c.cfg.TLS.Network(c.cfg.Network, node.WithGRPC()), c.dials}
 	return append(append(DialOptions(network), grpc.WithStatsHandler(sentMark{})), c.lineageOptions()...)
 }
 

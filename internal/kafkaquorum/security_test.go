@@ -122,7 +122,7 @@ func TestMalformedEnvelopes(t *testing.T) {
 	})
 }
 
-// The nodes of this cluster use no ALPN, like those of earlier releases.
+// Nodes and commands of earlier releases use gRPC without ALPN.
 func TestSASLDoesNotOpenGRPC(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := start(t, true, "listener.security.protocol.map=QUORUM:SASL_SSL", "listener.name.quorum.sasl.enabled.mechanisms=SCRAM-SHA-512",

@@ -61,6 +61,8 @@ func TestToolsFindTheActiveController(t *testing.T) {
 		if len(metadata.Topics) != 1 {
 			t.Errorf("the broker has the topics %+v directly after the creation", metadata.Topics)
 		}
+		election := do[*kmsg.ElectLeadersResponse](t, leader, &kmsg.ElectLeadersRequest{TimeoutMillis: 1000, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: "orders", Partitions: []int32{0}}}})
+		wantCode(t, "an election", election.Topics[0].Partitions[0].ErrorCode, kerr.ElectionNotNeeded)
 		for _, api := range do[*kmsg.ApiVersionsResponse](t, leader, &kmsg.ApiVersionsRequest{ClientSoftwareName: "a", ClientSoftwareVersion: "1"}).ApiKeys {
 			if key := kmsg.Key(api.ApiKey); key == kmsg.Metadata || key == kmsg.Produce {
 				t.Errorf("a controller offers %s", key.Name())
@@ -108,6 +110,10 @@ func TestVotersChangeThroughControllersAndBrokers(t *testing.T) {
 				remove := func(id int32, directory [16]byte) int16 {
 					return send(&kmsg.RemoveRaftVoterRequest{VoterID: id, VoterDirectoryID: directory}).(*kmsg.RemoveRaftVoterResponse).ErrorCode
 				}
+				unregister := func() int16 {
+					return send(&kmsg.UnregisterControllerRequest{ControllerID: spare}).(*kmsg.UnregisterControllerResponse).ErrorCode
+				}
+				wantCode(t, "unregister an unknown controller", unregister(), kerr.ControllerIDNotRegistered)
 				wantCode(t, "a controller that does not run", add(r.id.String(), node.RandomUUID()), kerr.BrokerIDNotRegistered)
 				r.run(spare, node.FormatOptions{NoInitialControllers: true})
 				time.Sleep(5 * time.Second)
@@ -117,8 +123,10 @@ func TestVotersChangeThroughControllersAndBrokers(t *testing.T) {
 				if got := members(t, broker); got != "[1 2 3 4] [9]" {
 					t.Errorf("after the addition: %s", got)
 				}
+				wantCode(t, "unregister a voter", unregister(), kerr.InvalidRequest)
 				wantCode(t, "the removal of another directory", remove(spare, node.RandomUUID()), kerr.VoterNotFound)
 				wantCode(t, "the removal", remove(spare, r.directories[spare]), nil)
+				wantCode(t, "unregister after the removal", unregister(), nil)
 				if got := members(t, broker); got != "[1 2 3] [9]" {
 					t.Errorf("after the removal: %s", got)
 				}

@@ -64,6 +64,7 @@ var kafkaRights = map[string]Rights{
 	"UnregisterBroker":           {Cluster: cluster(acl.Alter)},
 	"AddRaftVoter":               {Cluster: cluster(acl.Alter)},
 	"RemoveRaftVoter":            {Cluster: cluster(acl.Alter)},
+	"UnregisterController":       {Cluster: cluster(acl.Alter)},
 	"ListPartitionReassignments": {Cluster: cluster(acl.Describe)},
 	"DescribeQuorum":             {Cluster: cluster(acl.Describe)},
 	"DescribeLogDirs":            {Cluster: cluster(acl.Describe)},

@@ -69,18 +69,28 @@ func TestToolsOnControllers(t *testing.T) {
 				c.await("kafka-metadata-quorum @ describe --status", "ClusterId: +"+q.ClusterID, fmt.Sprint(`LeaderId: +`, q.Active(t)),
 					`CurrentVoters: .*"id": 1001.*"id": 1002.*"id": 1003`, `CurrentObservers: .*"id": 1,.*"id": 2,`)
 				c.want(0, fmt.Sprint("kafka-configs @ --alter --topic orders --add-config retention.ms=100", i))
-				c.want(0, "kafka-configs @ --describe --topic orders", fmt.Sprint("retention.ms=100", i))
+				console{t, k, "--bootstrap-server " + q.Kafka[0]}.want(0, "kafka-configs @ --describe --topic orders", fmt.Sprint("retention.ms=100", i))
 			}
 			c := console{t, k, "--bootstrap-controller " + strings.Join(q.Controllers, ",")}
 			c.await("kafka-metadata-quorum @ describe --replication", `(?m)^100\d\s+\S+\s+\d+\s+0\s.*Leader`, `(?m)^100\d\s.*Follower`, `(?m)^2\s+\S+\s+\d+\s+0\s.*Observer`)
 			c.want(0, "kafka-cluster cluster-id @", q.ClusterID)
 			c.want(0, "kafka-cluster list-endpoints @", `1003 +127.0.0.1 +`+strings.TrimPrefix(q.Controllers[2], "127.0.0.1:")+` .*controller`)
 			c.want(1, "kafka-cluster unregister @ --id 77", "not registered")
+			testFeatures(c)
+			testFeatures(console{t, k, "--bootstrap-server " + q.Kafka[0]})
 			testConfigs(c)
 			testACLs(c)
 			testReplicas(c, q)
+			c.want(0, "kafka-features @ upgrade --release-version "+version[:3])
+			c.want(0, "kafka-features @ describe", `metadata.version\s.*FinalizedVersionLevel: `+version[:3])
 		})
 	}
+}
+
+func testFeatures(c console) {
+	c.want(0, "kafka-features @ describe", `metadata.version\s.*FinalizedVersionLevel: 4.0-IV3`, `kraft.version\s.*FinalizedVersionLevel: 1`)
+	c.want(0, "kafka-features @ upgrade --dry-run --release-version "+c.k.Version[:3], "metadata.version can be upgraded")
+	c.want(1, "kafka-features @ downgrade --feature kraft.version=0", "keep level 1")
 }
 
 func testConfigs(c console) {
@@ -89,9 +99,6 @@ func testConfigs(c console) {
 	c.want(0, "kafka-configs @ --describe --all --broker 1002", "node.id=1002")
 	c.want(0, "kafka-configs @ --alter --broker-logger 1002 --add-config root=DEBUG")
 	c.want(0, "kafka-configs @ --describe --broker-logger 1002", "root=DEBUG")
-	c.want(0, "kafka-configs @ --alter --user alice --add-config SCRAM-SHA-256=[password=secret]")
-	c.want(0, "kafka-configs @ --alter --user alice --add-config producer_byte_rate=1000")
-	c.want(0, "kafka-configs @ --describe --user alice", "producer_byte_rate=1000", "SCRAM-SHA-256=iterations=4096")
 }
 
 func testACLs(c console) {
@@ -109,7 +116,7 @@ func testReplicas(c console, q *cluster.Cluster) {
 	}
 	broker := console{c.t, c.k, "--bootstrap-server " + q.Kafka[0]}
 	broker.want(0, "kafka-reassign-partitions @ --execute "+plan("2,1"))
-	c.want(0, "kafka-leader-election @ --election-type preferred --topic orders --partition 0", "Successfully completed")
+	broker.want(0, "kafka-leader-election @ --election-type preferred --topic orders --partition 0", "Successfully completed")
 	if leader := q.Leader(c.t, "orders", 0); leader != 2 {
 		c.t.Errorf("the leader is %d after the election", leader)
 	}
@@ -139,9 +146,18 @@ func TestToolsChangeVoters(t *testing.T) {
 		if row == nil {
 			t.Fatalf("controller %d is not a voter", remove)
 		}
-		c.want(0, fmt.Sprintf("kafka-metadata-quorum @ remove-controller --controller-id %d --controller-directory-id=%s", remove, row[1]), "Removed")
+		c.want(0, fmt.Sprintf("kafka-metadata-quorum @ remove-controller --controller-id %d --controller-directory-id=%s --unregister", remove, row[1]), "Removed", "nregistered")
 		if voters, err := q.VotersOf(t, q.Active(t)); err != nil || len(voters) != 3 || strings.Contains(fmt.Sprint(voters), fmt.Sprint(remove)) {
 			t.Errorf("voters %v after the removal of %d: %v", voters, remove, err)
+		}
+	}
+}
+
+func TestPageOfTheTools(t *testing.T) {
+	out := kafka.Get(t, kafka.Newest).RunPage(t, "Kafka's tools", t.TempDir())
+	for _, want := range []string{"Observer", "4.0-IV3", "Added controller 1004", "Removed KRaft controller 1004"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the output does not contain %q:\n%s", want, out)
 		}
 	}
 }

@@ -143,6 +143,9 @@ func (n network) Dial(ctx context.Context, address string) (net.Conn, error) {
 	c, config := s.newConn(x509.ExtKeyUsageServerAuth)
 	// Package tls can verify only host names, so VerifyConnection does the whole verification.
 	config.InsecureSkipVerify, config.ServerName = true, host
+	if n.to.grpc {
+		config.NextProtos = []string{"h2"}
+	}
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &c.own.pair, nil }
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		if err := c.identify(state.PeerCertificates); err != nil {

@@ -135,6 +135,13 @@ func Describe(n security.Node) string {
 type Target struct {
 	node   security.Node // the roles that the server must have, and its id or anyID
 	byHost bool
+	grpc   bool
+}
+
+// WithGRPC returns the same target for a client that chooses gRPC in its handshake (ALPN).
+func (t Target) WithGRPC() Target {
+	t.grpc = true
+	return t
 }
 
 const anyID = -1

@@ -11,9 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/quorate/quorate/internal/datadir"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/env/faultenv"
 )
@@ -232,17 +232,16 @@ func TestCloseIsLimitedInTime(t *testing.T) {
 		go func() { outcome <- p.Wait() }()
 		synctest.Wait()
 		start := time.Now()
-		if err := m.node.Close(); !errors.Is(err, ErrShutdownLate) || time.Since(start) != 3*time.Second {
+		err := m.node.Close()
+		if !errors.Is(err, ErrShutdownLate) || time.Since(start) != 3*time.Second {
 			t.Errorf("close: %v after %v", err, time.Since(start))
 		}
 		if out := <-outcome; out.Fate != FateUnknown {
 			t.Errorf("outcome: %v", out.Fate)
 		}
 		m.opened = false
-		close(hang) // in production the process has already ended
-		<-time.After(time.Second)
-		m.node.transport.closeAll()
-		m.node.stores.close()
+		close(hang)
+		datadir.Await(err) // the node now closes its stores, and no goroutine remains
 	})
 }
 

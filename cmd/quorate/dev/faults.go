@@ -23,6 +23,9 @@ type FaultRequest struct {
 	DryRun bool `json:"dryRun,omitempty"`
 }
 
+// Place is the byte of a file that a fault has damaged.
+type Place = chaos.Place
+
 // FaultResult is the result of a FaultRequest.
 type FaultResult struct {
 	// Fault is the fault with the ids of nodes instead of the names of roles.

@@ -4,14 +4,12 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/quorate/quorate/internal/security"
+	"github.com/quorate/quorate/internal/connlimit"
 	"github.com/quorate/quorate/internal/security/certs"
 )
 
@@ -22,16 +20,22 @@ type httpConns struct {
 	unserved atomic.Int64
 
 	mu   sync.Mutex
-	open []*httpConn // oldest first
+	open connlimit.Set[*httpConn]
 }
 
 // httpConn is one connection of the HTTP listener.
 type httpConn struct {
 	conn   net.Conn
-	host   netip.Prefix
 	cancel context.CancelFunc // ends the context of its requests
 	served atomic.Bool        // the server has read a request
 	busy   atomic.Bool        // an authorized request is in progress
+}
+
+func (c *httpConn) use() connlimit.Use {
+	if c.busy.Load() {
+		return connlimit.Busy
+	}
+	return connlimit.Normal
 }
 
 type connKey struct{}
@@ -47,27 +51,17 @@ func (cs *httpConns) collector() prometheus.Collector {
 
 // add is the ConnContext function of the HTTP server.
 func (cs *httpConns) add(ctx context.Context, conn net.Conn) context.Context {
-	c := &httpConn{conn: conn, host: security.HostRange(security.AddressOf(conn.RemoteAddr()))}
+	c := &httpConn{conn: conn}
 	ctx, c.cancel = context.WithCancel(context.WithValue(ctx, connKey{}, c))
 	certs.BeginLogin(ctx, conn) // never ended, because each request has its own login
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if cs.open = append(cs.open, c); len(cs.open) > httpConnectionsMax {
-		replaced := cs.leastUseful().conn
+	if cs.open.Add(c, conn.RemoteAddr()); cs.open.Len() > httpConnectionsMax {
+		replaced := cs.open.Evictee((*httpConn).use).conn // the newest is not busy
 		cs.remove(replaced)
 		replaced.Close()
 	}
 	return ctx
-}
-
-// leastUseful returns the oldest connection that is not busy, of the host that has the most connections.
-func (cs *httpConns) leastUseful() *httpConn {
-	byHost := map[netip.Prefix]int{}
-	for _, c := range cs.open {
-		byHost[c.host]++
-	}
-	idle := slices.DeleteFunc(slices.Clone(cs.open), func(c *httpConn) bool { return c.busy.Load() }) // the newest is not busy
-	return slices.MaxFunc(idle, func(a, b *httpConn) int { return byHost[a.host] - byHost[b.host] })
 }
 
 // state is the ConnState function of the HTTP server.
@@ -81,15 +75,16 @@ func (cs *httpConns) state(conn net.Conn, s http.ConnState) {
 
 // remove ends the requests of a connection, if it is still open. The caller must hold mu.
 func (cs *httpConns) remove(conn net.Conn) {
-	i := slices.IndexFunc(cs.open, func(c *httpConn) bool { return c.conn == conn })
-	if i < 0 {
-		return
+	for _, c := range cs.open.All() {
+		if c.conn != conn {
+			continue
+		}
+		if !c.served.Load() {
+			cs.unserved.Add(1)
+		}
+		c.cancel()
+		cs.open.Remove(c)
 	}
-	if !cs.open[i].served.Load() {
-		cs.unserved.Add(1)
-	}
-	cs.open[i].cancel()
-	cs.open = slices.Delete(cs.open, i, i+1)
 }
 
 // markServed returns a handler that records that the connection has had a request, and then calls h.

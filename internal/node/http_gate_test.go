@@ -70,8 +70,8 @@ func TestHTTPFloodReplacesOnlyItsOwnIdleConnections(t *testing.T) {
 	for range 10 * httpConnectionsMax {
 		conns.add(t.Context(), &connFrom{host: 2})
 	}
-	if probe.closed || busy.closed || !idle.closed || request.Err() != context.Canceled || len(conns.open) != httpConnectionsMax {
-		t.Errorf("closed: probe %v, busy %v, idle %v (%v); %d are open", probe.closed, busy.closed, idle.closed, request.Err(), len(conns.open))
+	if probe.closed || busy.closed || !idle.closed || request.Err() != context.Canceled || conns.open.Len() != httpConnectionsMax {
+		t.Errorf("closed: probe %v, busy %v, idle %v (%v); %d are open", probe.closed, busy.closed, idle.closed, request.Err(), conns.open.Len())
 	}
 }
 

@@ -98,7 +98,7 @@ func TestUnservedConnectionsAreCounted(t *testing.T) {
 	}
 	bad.mu.Lock()
 	defer bad.mu.Unlock()
-	left := len(bad.open)
+	left := bad.open.Len()
 	if got := bad.unserved.Load(); got != 3 || left != 0 {
 		t.Errorf("%d connections counted, want 3; %d are still tracked", got, left)
 	}

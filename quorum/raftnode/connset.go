@@ -3,6 +3,8 @@ package raftnode
 import (
 	"net"
 	"sync/atomic"
+
+	"github.com/quorate/quorate/internal/connlimit"
 )
 
 // trackedConn is a connection that removes itself from its [connSet] when it is closed.
@@ -22,26 +24,15 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// connSet contains connections in the order in which they were added. The owner's lock protects it.
-type connSet struct{ conns []*trackedConn }
+// connSet contains connections. The owner's lock protects it.
+type connSet struct{ connlimit.Set[*trackedConn] }
 
-// add adds a connection. If there are more than max, it removes and returns the oldest one.
+// add adds a connection. If there are more than max, it removes and returns the oldest one of the host with the most.
 func (s *connSet) add(c *trackedConn, max int) (oldest *trackedConn) {
-	if len(s.conns) >= max {
-		oldest = s.conns[0]
-		s.remove(oldest)
+	if s.Len() >= max {
+		oldest = s.Evictee(nil)
+		s.Remove(oldest)
 	}
-	s.conns = append(s.conns, c)
+	s.Add(c, c.RemoteAddr())
 	return oldest
 }
-
-func (s *connSet) remove(c *trackedConn) {
-	for i, other := range s.conns {
-		if other == c {
-			s.conns = append(s.conns[:i], s.conns[i+1:]...)
-			return
-		}
-	}
-}
-
-func (s *connSet) all() []*trackedConn { return append([]*trackedConn(nil), s.conns...) }

@@ -218,7 +218,7 @@ func TestTooManyHandshakes(t *testing.T) {
 			t.Errorf("the member waited %v", took)
 		}
 		l1.mu.Lock()
-		open := len(l1.pending.conns)
+		open := l1.pending.Len()
 		l1.mu.Unlock()
 		if open > handshakesOpenMax {
 			t.Errorf("%d open handshakes", open)
@@ -256,7 +256,7 @@ func TestAcceptedConnectionsAreBounded(t *testing.T) {
 		}
 		l1.mu.Lock()
 		defer l1.mu.Unlock()
-		if got := len(l1.accepted.conns); got != acceptedMax {
+		if got := l1.accepted.Len(); got != acceptedMax {
 			t.Errorf("%d connections", got)
 		}
 	})

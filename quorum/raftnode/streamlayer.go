@@ -20,7 +20,7 @@ const (
 	// is closed, so that slow peers cannot block a member.
 	handshakesOpenMax = 32
 	// acceptedMax limits the number of incoming connections after their handshake. A member has only a few. If there
-	// are more, the oldest one is closed, because after a network failure old connections may be dead without a
+	// are more, the oldest one of the host with the most is closed, because after a network failure old connections may be dead without a
 	// notification.
 	acceptedMax = 64
 	// ConnectionsMax limits the open connections of the RAFT listener.
@@ -139,7 +139,7 @@ func (l *streamLayer) sever() {
 	l.mu.Lock()
 	var open []*trackedConn
 	for _, set := range []*connSet{&l.pending, &l.accepted, &l.dialed} {
-		open = append(open, set.all()...)
+		open = append(open, set.All()...)
 	}
 	l.mu.Unlock()
 	for _, c := range open {
@@ -150,7 +150,7 @@ func (l *streamLayer) sever() {
 // dropSenders closes the incoming connections of all senders for which drop returns true.
 func (l *streamLayer) dropSenders(drop func(ServerID) bool) {
 	l.mu.Lock()
-	open := l.accepted.all()
+	open := l.accepted.All()
 	l.mu.Unlock()
 	for _, c := range open {
 		if from, err := ParseServerID(c.from); err == nil && drop(from) {
@@ -208,7 +208,7 @@ func (l *streamLayer) greet(raw *trackedConn) {
 		v = tooMany
 	}
 	l.mu.Lock()
-	l.pending.remove(raw)
+	l.pending.Remove(raw)
 	l.mu.Unlock()
 	l.metrics.Handshakes[v].Add(1)
 	if v != accepted {
@@ -378,7 +378,7 @@ func (l *streamLayer) actionFor(h hello, v verdict) string {
 func (l *streamLayer) register(set *connSet, c *trackedConn) bool {
 	c.onClose = func() {
 		l.mu.Lock()
-		set.remove(c)
+		set.Remove(c)
 		l.mu.Unlock()
 	}
 	l.mu.Lock()

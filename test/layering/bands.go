@@ -72,6 +72,7 @@ var bands = []band{
 	{"quorum/env", 2, both},
 	{"quorum/controller", 20, quorum},
 	{"broker/partition", 20, brokers},
+	{"internal/connlimit", 14, both},
 	{"internal/security", 13, both},
 	{"fsm/snapshot", 15, both},
 	{"quorum/security", 17, both},

@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 
-	"github.com/quorate/quorate/internal/security"
+	"github.com/quorate/quorate/internal/connlimit"
 )
 
 // Listen returns a listener whose Accept method returns the connections of l that have completed their handshake. So
@@ -25,7 +23,7 @@ func (s *Store) Listen(l net.Listener, handshakesMax int, refused func(peer net.
 	}
 	secured := &listener{
 		Listener: l, store: s, refused: refused, ready: make(chan accepted), slots: make(chan struct{}, max(handshakesMax, 1)),
-		byHost: map[netip.Prefix]int{}, tooMany: fmt.Errorf("more than %d TLS handshakes are in progress", handshakesMax),
+		tooMany: fmt.Errorf("more than %d TLS handshakes are in progress", handshakesMax),
 	}
 	secured.ctx, secured.cancel = context.WithCancel(context.Background())
 	secured.wg.Go(secured.acceptLoop)
@@ -46,8 +44,7 @@ type listener struct {
 	wg     sync.WaitGroup
 
 	mu      sync.Mutex
-	pending []*handshake         // oldest first
-	byHost  map[netip.Prefix]int // the number of elements of pending
+	pending connlimit.Set[*handshake]
 }
 
 // accepted is the result of one call of Accept.
@@ -58,7 +55,6 @@ type accepted struct {
 
 // handshake is a handshake in progress.
 type handshake struct {
-	host     netip.Prefix
 	hasHello atomic.Bool // the client's first message is complete
 	cancel   context.CancelCauseFunc
 }
@@ -89,10 +85,9 @@ func (l *listener) acceptLoop() {
 		l.makeRoom()
 		l.slots <- struct{}{} // after Close, all slots are released
 		ctx, cancel := context.WithCancelCause(l.ctx)
-		h := &handshake{host: security.HostRange(security.AddressOf(raw.RemoteAddr())), cancel: cancel}
+		h := &handshake{cancel: cancel}
 		l.mu.Lock()
-		l.pending = append(l.pending, h)
-		l.byHost[h.host]++
+		l.pending.Add(h, raw.RemoteAddr())
 		l.mu.Unlock()
 		l.wg.Go(func() { l.serve(ctx, raw, h) })
 	}
@@ -103,16 +98,15 @@ func (l *listener) acceptLoop() {
 func (l *listener) makeRoom() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.pending) < cap(l.slots) {
+	if l.pending.Len() < cap(l.slots) {
 		return
 	}
-	rank := func(h *handshake) int {
+	l.pending.Evictee(func(h *handshake) connlimit.Use {
 		if h.hasHello.Load() {
-			return 2 * l.byHost[h.host]
+			return connlimit.Normal
 		}
-		return 2*l.byHost[h.host] + 1
-	}
-	slices.MaxFunc(l.pending, func(a, b *handshake) int { return rank(a) - rank(b) }).cancel(l.tooMany)
+		return connlimit.Silent
+	}).cancel(l.tooMany)
 }
 
 func (l *listener) serve(ctx context.Context, raw net.Conn, h *handshake) {
@@ -120,10 +114,7 @@ func (l *listener) serve(ctx context.Context, raw net.Conn, h *handshake) {
 	defer h.cancel(nil)
 	c, err := l.store.accept(ctx, raw, func() { h.hasHello.Store(true) })
 	l.mu.Lock()
-	l.pending = slices.DeleteFunc(l.pending, func(other *handshake) bool { return other == h })
-	if l.byHost[h.host]--; l.byHost[h.host] == 0 {
-		delete(l.byHost, h.host)
-	}
+	l.pending.Remove(h)
 	l.mu.Unlock()
 	switch {
 	case err == nil:

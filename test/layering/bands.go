@@ -89,7 +89,7 @@ var bands = []band{
 	{"internal/loglimit", 3, both},
 	{"internal/bufferpool", 0, both},
 	{"internal/diskreserve", 3, both},
-	{"internal/cluster/runner", 52, both},
+	{"internal/cluster/runner", 53, both},
 	{"internal/cluster", 46, both},
 	{"internal/chaos", 45, both},
 	{"internal/chaos/invariant", 12, both},

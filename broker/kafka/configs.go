@@ -22,7 +22,7 @@ const ineffectiveInterval = time.Hour
 
 // warnWithoutEffect logs a warning if a client sets a configuration key that has no effect in this broker.
 func (s *Server) warnWithoutEffect(name string) {
-	if why := settings.WithoutEffect(name); why != "" {
+	if why := settings.WithoutEffect(name); why != "" && !s.backend.Metadata.Image().ExpectsKafka() {
 		s.ineffective.Warn(name, "a client sets a config that has no effect", "key", name, "reason", why)
 	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -111,7 +112,11 @@ func (a *app) askBrokers(ctx context.Context, c *client.Client, resp *controller
 			[]*controllerpb.ConfigResource{{Type: d.GetType(), Name: d.GetName()}})
 		cancel()
 		if err != nil || len(own.GetResources()) != 1 || own.GetResources()[0].GetError() != nil {
-			a.warn("broker %d does not answer: the values from its configuration file are not shown", id)
+			why := "does not answer"
+			if slices.Contains(kafkaBrokers(ctx, c), id) {
+				why = "is a broker of Apache Kafka"
+			}
+			a.warn("broker %d %s: the values from its configuration file are not shown", id, why)
 			continue
 		}
 		resp.Resources[i] = own.GetResources()[0]

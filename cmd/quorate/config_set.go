@@ -7,7 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorate/quorate/cmd/quorate/inspect"
 	"github.com/quorate/quorate/cmd/quorate/node"
+	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/settings"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
@@ -76,14 +78,25 @@ func (t *configChange) request(c *cobra.Command, args []string) (*controllerpb.A
 }
 
 // warnWithoutEffect prints a warning for each key=value that the cluster accepts but ignores.
-func (a *app) warnWithoutEffect(pairs []string) {
+func (a *app) warnWithoutEffect(ctx context.Context, c *client.Client, pairs []string) {
 	for _, pair := range pairs {
 		if name, _, sets := strings.Cut(pair, "="); sets {
-			if why := settings.WithoutEffect(name); why != "" {
+			if why := settings.WithoutEffect(name); why != "" && len(kafkaBrokers(ctx, c)) == 0 {
 				a.warn("%s has no effect: %s", name, why)
 			}
 		}
 	}
+}
+
+// kafkaBrokers returns the ids of the registered brokers of Apache Kafka. It is only for warnings, so it ignores errors.
+func kafkaBrokers(ctx context.Context, c *client.Client) (ids []int32) {
+	listed, _ := controllerpb.NewReaderApiClient(c).ListBrokers(ctx, &controllerpb.ListBrokersRequest{})
+	for _, b := range listed.GetBrokers() {
+		if inspect.IsKafka(b.GetRegistration()) {
+			ids = append(ids, b.GetRegistration().GetBrokerId())
+		}
+	}
+	return ids
 }
 
 func (a *app) configChange(ctx context.Context, t *configChange, request *controllerpb.AlterConfigsRequest) error {
@@ -105,6 +118,6 @@ func (a *app) configChange(ctx context.Context, t *configChange, request *contro
 		any = any || it.failed == nil
 		done.items = append(done.items, it)
 	}
-	a.warnWithoutEffect(t.args)
+	a.warnWithoutEffect(ctx, c, t.args)
 	return a.finish(done, t.change.dryRun, a.waitForBrokers(ctx, c, &t.change, resp, any))
 }

@@ -118,7 +118,7 @@ func (a *app) topicCreate(ctx context.Context, t *topicCreate, request *controll
 	if err != nil {
 		return err
 	}
-	a.warnWithoutEffect(t.configs)
+	a.warnWithoutEffect(ctx, c, t.configs)
 	done := changed{offset: resp.GetMetadataOffset(), records: resp.GetRecords(), verb: "created"}
 	var created []string
 	for _, r := range resp.GetTopics() {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
 	brokerpb "github.com/quorate/quorate/proto/broker/v1"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
@@ -112,6 +113,9 @@ func (h *Replicas) ask(ctx context.Context, c *client.Client, id int32, keys []R
 	if pool := registered.GetPool(); pool != "" {
 		return "is in pool " + pool + " and does not describe its replicas"
 	}
+	if IsKafka(registered) {
+		return "is a broker of Apache Kafka and does not describe its replicas"
+	}
 	address := NodeAddress(registered)
 	cc, err := c.Conn(address)
 	if address == "" || err != nil {
@@ -138,6 +142,11 @@ func (h *Replicas) ask(ctx context.Context, c *client.Client, id int32, keys []R
 		h.held[keys[i]] = r
 	}
 	return ""
+}
+
+// IsKafka reports whether a broker is one of Apache Kafka.
+func IsKafka(r *metadatapb.RegisterBroker) bool {
+	return slices.ContainsFunc(r.GetFeatures(), func(f *metadatapb.FeatureRange) bool { return f.GetName() == image.FeatureKafkaMetadataVersion })
 }
 
 // BrokerState returns the state of a broker in the metadata, for example "FENCED".

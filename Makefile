@@ -12,6 +12,7 @@ KILLS  ?= 200
 SEED   ?=
 FAULTS ?=
 SECURE ?=
+BROKERS ?=
 COUNT  ?= 7
 STATES ?= 20000000
 TIME   ?= 60s
@@ -84,8 +85,8 @@ bench: ## run the benchmarks; prints medians of COUNT=7 runs
 acceptance: ## run the failover tests and check their time limits; needs an idle machine
 	QUORATE_ACCEPTANCE=1 go test -count=1 -v -timeout 30m -run 'TestKillPartitionLeader|TestActiveController|TestPausedFollower|TestAllNodesDie|TestMovesSurvive|TestWipedLeader|TestFollowerShrink' -p 1 ./cmd/quorate ./test/cluster
 
-chaos: ## inject random faults into real clusters: ROUNDS=20 KILLS=200 SEED= FAULTS='kill cut' SECURE=1
-	@.ci/chaos '$(ROUNDS)' '$(KILLS)' '$(SEED)' '$(FAULTS)' '$(SECURE)'
+chaos: ## inject random faults into real clusters: ROUNDS=20 KILLS=200 SEED= FAULTS='kill cut' SECURE=1 BROKERS=kafka
+	@.ci/chaos '$(ROUNDS)' '$(KILLS)' '$(SEED)' '$(FAULTS)' '$(SECURE)' '$(BROKERS)'
 
 sim: ## simulate clusters in virtual time with random faults: ROUNDS=1000 SEED=
 	@.ci/sim '$(if $(filter file,$(origin ROUNDS)),1000,$(ROUNDS))' '$(SEED)'

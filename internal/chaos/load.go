@@ -96,8 +96,10 @@ func (l *load) removeTopics(ctx context.Context) error {
 	if _, err := admin.DeleteTopics(ctx, recordsTopic, copiesTopic); err != nil {
 		return err
 	}
-	_, err = admin.DeleteGroups(ctx, consumerGroup, pipelineGroup(recordsTopic))
-	return err
+	return poll(ctx, func(ctx context.Context) error { // Kafka's brokers refuse the request that creates the topic of the groups
+		_, err := admin.DeleteGroups(ctx, consumerGroup, pipelineGroup(recordsTopic))
+		return err
+	})
 }
 
 // check checks the records that were acknowledged since the offsets in from, and what the clients have observed.

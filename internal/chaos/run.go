@@ -300,7 +300,7 @@ func recovered(ctx context.Context, c Cluster, controllers *client.Client) error
 		}
 		if b := registered[n.ID]; n.Broker && (b == nil || b.GetFenced()) {
 			return fmt.Errorf("broker %d is fenced", n.ID)
-		} else if n.Broker && n.Controller {
+		} else if n.Broker && (n.Controller || image.RecordAddress(b.GetListeners(), "GRPC") == "") {
 			err = errors.Join(err, serves(ctx, c.Access(), n.ID))
 		} else if n.Broker {
 			err = errors.Join(err, runs(ctx, controllers, b))
@@ -338,8 +338,8 @@ func runs(ctx context.Context, c *client.Client, b *metadatapb.RegisterBroker) e
 	return nil
 }
 
-// serves replaces runs for a node with both roles, whose status contains only the state of the controller. A broker
-// answers Kafka requests only after its process has registered.
+// serves replaces runs for a node with both roles, whose status contains only the state of the controller, and for a broker
+// of Apache Kafka. A broker answers Kafka requests only after its process has registered.
 func serves(ctx context.Context, a Access, id int) error {
 	c, err := a.Client()
 	if err != nil {

@@ -1,5 +1,7 @@
 // Package kafkabrokers serves the requests with which Apache Kafka's brokers follow a controller quorum.
 //
+// # Purpose
+//
 // Such a broker is an observer of KRaft: it copies the metadata log with Fetch and FetchSnapshot, and takes no part in
 // elections. Its registration, heartbeats, ISR changes and producer ids go to the same handlers as those of Quorate's
 // brokers.
@@ -15,7 +17,7 @@
 //   - Only committed records are sent, so a broker never truncates its copy.
 //   - The brokers and topics of other pools are not sent.
 //
-// # Concurrency
+// # Goroutines
 //
 // The handlers may be called from any goroutine. The package starts none.
 package kafkabrokers

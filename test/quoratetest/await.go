@@ -56,8 +56,6 @@ func (c *Cluster) awaitBrokers() error {
 
 // awaitMetadata waits until all running brokers have applied the metadata up to offset.
 func (c *Cluster) awaitMetadata(offset int64) error {
-	ctx, cancel := context.WithTimeout(context.Background(), awaitMax)
-	defer cancel()
 	var asked sync.WaitGroup
 	failures := make([]error, len(c.nodes))
 	for i, m := range c.nodes {
@@ -65,13 +63,17 @@ func (c *Cluster) awaitMetadata(offset int64) error {
 			continue
 		}
 		asked.Go(func() {
-			conn, err := c.client.Conn(m.Addresses[cluster.GRPC])
-			if err == nil {
-				_, err = controllerpb.NewReaderApiClient(conn).WaitMetadata(ctx, &controllerpb.WaitMetadataRequest{MetadataOffset: offset})
-			}
-			if err != nil && m.runs() {
-				failures[i] = fmt.Errorf("broker %d: %w", m.ID, err)
-			}
+			// A node that has just started may not listen yet, or the client may still wait after an earlier refusal.
+			failures[i] = await(func(ctx context.Context) error {
+				conn, err := c.client.Conn(m.Addresses[cluster.GRPC])
+				if err == nil {
+					_, err = controllerpb.NewReaderApiClient(conn).WaitMetadata(ctx, &controllerpb.WaitMetadataRequest{MetadataOffset: offset})
+				}
+				if err != nil && m.runs() {
+					return fmt.Errorf("broker %d: %w", m.ID, err)
+				}
+				return nil
+			})
 		})
 	}
 	asked.Wait()

@@ -56,6 +56,19 @@ func TestSecureCluster(t *testing.T) {
 	})
 }
 
+// The cluster's client connects to nodes with both roles before they listen. Their refusals must not fail a later request.
+func TestTopicIsCreatedRightAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := quoratetest.New(t, quoratetest.Combined(3))
+		standby := c.Controller()%3 + 1
+		c.Kill(standby)
+		c.Controller()
+		c.Restart(standby)
+		c.CreateTopic("orders", 1)
+		c.WaitISR()
+	})
+}
+
 // Each node of a cluster with both roles is wiped in turn. The metadata and the records outlast this.
 func TestWipeNodesWithBothRoles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

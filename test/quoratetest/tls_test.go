@@ -45,7 +45,7 @@ func withSSLListener(n cluster.Node) []string {
 		"listeners=" + n.Addresses.String() + ",SSL://" + n.Name() + sslPort + ",SASL_SSL://" + n.Name() + ":9592",
 		"listener.name.ssl.ssl.client.auth=required",
 		"listener.security.protocol.map=KAFKA:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL", "http.security.protocol=PLAINTEXT", "http.authentication=false",
-		"insecure.listeners=KAFKA,HTTP", "super.users=User:admin;User:CN=admin;User:ANONYMOUS",
+		"sasl.enabled.mechanisms=SCRAM-SHA-512", "insecure.listeners=KAFKA,HTTP", "super.users=User:admin;User:CN=admin;User:ANONYMOUS",
 	}
 }
 

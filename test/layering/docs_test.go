@@ -100,8 +100,12 @@ func TestRulesHaveTests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	outside, err := load(filepath.Join(dir, "test", "outside"))
+	if err != nil {
+		t.Fatal(err)
+	}
 	tests := map[string]bool{}
-	for _, f := range tree(t) {
+	for _, f := range slices.Concat(tree(t), outside) {
 		for _, d := range f.ast.Decls {
 			if fn, ok := d.(*ast.FuncDecl); ok && f.test && fn.Recv == nil {
 				tests[fn.Name.Name] = true

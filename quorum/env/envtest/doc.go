@@ -2,18 +2,23 @@
 //
 // # Purpose
 //
-// It keeps tests compiling that were written for release 0.1.0. Package test/quoratetest runs whole clusters with faults.
+// A program with a controller or a member can run on simulated machines, which are killed, cut off and lose their power.
+// examples/kv tests itself in this way. Package test/quoratetest runs whole Quorate clusters with faults.
 //
 // # Usage
 //
 //	network := envtest.NewNetwork()
-//	e := &env.Env{Network: network.Host("a"), FS: env.OS("").FS, Clock: envtest.NewClock()}
+//	m := envtest.NewMachine(network, "a")
+//	m.Start(func(ctx context.Context) error { return run(ctx, m.Env()) })
+//	network.Isolate("a")
+//	err := m.PowerOff(nil)
 //
 // # Guarantees
 //
-// Its types are aliases of the types in internal/env/faultenv, and have their guarantees.
+// Synced data survives every fault. Except for [Machine], the types are aliases of the types in internal/env/faultenv, and
+// have their guarantees.
 //
 // # Goroutines
 //
-// See internal/env/faultenv.
+// A Machine has one goroutine for its program. All methods may be called from any goroutine, but not by the program.
 package envtest

@@ -22,7 +22,7 @@ BUG    ?=
 RUN    ?= .
 
 .DEFAULT_GOAL := help
-.PHONY: help build test-short test-unit test-process test-clients test-outside test-kafka screenshots test lint proto proto-check compat upgrade rewrite bench acceptance chaos sim sim-bugs patterns model counts fuzz clean
+.PHONY: help build test-short test-unit test-process test-clients test-outside test-kafka screenshots test lint proto proto-check compat upgrade rewrite bench acceptance chaos sim sim-bugs sim-example patterns model counts fuzz clean
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -60,6 +60,8 @@ lint: ## run gofmt, go vet, staticcheck and buf lint
 	go vet -tags simulation ./test/simulation
 	cd test/clients && go vet ./...
 	cd test/outside && go vet ./...
+	cd examples/kv && go vet ./...
+	cd examples/kv && go tool -modfile=../../.ci/tools/go.mod staticcheck ./...
 	$(TOOL) staticcheck ./...
 	$(TOOL) buf lint
 
@@ -93,6 +95,9 @@ sim: ## simulate clusters in virtual time with random faults: ROUNDS=1000 SEED=
 
 sim-bugs: ## plant known bugs and measure how many rounds the simulation needs to find them; BUG= selects by name
 	@BUGS='$(BUG)' .ci/sim 0
+
+sim-example: ## run the key-value store of examples/kv under faults in virtual time: ROUNDS=200 SEED=
+	KV_ROUNDS='$(if $(filter file,$(origin ROUNDS)),200,$(ROUNDS))' KV_SEED='$(SEED)' go test -C examples/kv -run TestFaults -v -count 1 -timeout 2h
 
 patterns: ## damage 4 segments on 3 replicas in all 4,096 ways, and check each result
 	PATTERNS=all go test ./cmd/quorate -run TestPatternsOfDamage -v -count 1 -timeout 30m

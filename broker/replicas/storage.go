@@ -59,9 +59,13 @@ func (s storage) Load(ctx context.Context, im *image.Image, list []engine.Stored
 func (s storage) FinishLoading()                       { s.rs.logManager.FinishLoading() }
 func (s storage) WriteHighWatermarks() error           { return s.rs.logManager.WriteHighWatermarks() }
 func (s storage) HoldRemovals(hold bool)               { s.rs.logManager.HoldRemovals(hold) }
-func (s storage) Applying(im *image.Image)             { s.rs.logManager.HoldCompactions(!im.CanCompact()) }
 func (s storage) StopFetching(ids []image.PartitionID) { s.rs.fetches.remove(ids) }
 func (s storage) LagChecked(p *engine.Partition)       { replicaOf(p).warnAboutRemovals() }
+
+// Applying also permits compaction in a cluster that has come from Kafka 3.9, although it lacks the usual features.
+func (s storage) Applying(im *image.Image) {
+	s.rs.logManager.HoldCompactions(!im.CanCompact() && !im.AdmitsKafka())
+}
 
 func (s storage) Open(im *image.Image, stored engine.Stored) (*engine.Partition, error) {
 	rs := s.rs

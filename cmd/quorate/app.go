@@ -101,6 +101,8 @@ func (a *app) root() *cobra.Command {
 		a.group("quorum", "Show and change the quorum of controllers", a.quorumStatusCommand(), a.quorumAddCommand(), a.quorumRemoveCommand(), a.quorumTransferCommand(), a.quorumRecoverCommand()),
 		a.group("metadata", "Show the metadata of the cluster, its log and its history", a.metadataDumpCommand(), a.metadataLogCommand(), a.metadataHistoryCommand()),
 		a.group("cert", "Create, show and revoke certificates", a.certCreateCommand(), a.certInspectCommand(), a.certRevokeCommand()),
+		a.group("import", "Continue from the data of another system", a.importKafkaCommand()),
+		a.group("export", "Hand the data over to another system", a.exportKafkaCommand()),
 		a.faultCommand(), a.chaosCommand(),
 		a.group("check", "Check whether an operation is safe", a.checkStopCommand()),
 	)

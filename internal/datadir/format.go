@@ -62,7 +62,7 @@ func fill(e *env.Env, dir string, id Identity, add func(dir string) error) (err 
 	if err := add(dir); err != nil {
 		return err
 	}
-	if err := env.WriteFileAtomic(e.FS, filepath.Join(dir, MetaFile), id.text(), 0o600); err != nil {
+	if err := env.WriteFileAtomic(e.FS, filepath.Join(dir, MetaFile), id.text(Shared), 0o600); err != nil {
 		return err
 	}
 	e.At("format.identity-written")

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"math"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -46,8 +47,8 @@ const (
 	kafkaVersionKey = "quorate.initial.kafka.metadata.version"
 )
 
-func (id Identity) text() []byte {
-	text := fmt.Appendf(nil, "version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n", id.ClusterID, id.NodeID, id.DirectoryID)
+func (id Identity) text(version string) []byte {
+	text := fmt.Appendf(nil, "version=%s\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n", version, id.ClusterID, id.NodeID, id.DirectoryID)
 	if id.RaftBegun {
 		text = fmt.Appendf(text, "%s=true\n", raftBegunKey)
 	}
@@ -59,64 +60,69 @@ func (id Identity) text() []byte {
 
 // BeginRaft sets RaftBegun in the meta.properties of a data directory.
 func BeginRaft(files env.FS, dir string) error {
-	id, err := ReadIdentity(files, dir)
+	id, version, err := ReadVersion(files, dir)
 	if err != nil || id.RaftBegun {
 		return err
 	}
 	id.RaftBegun = true
-	return env.WriteFileAtomic(files, filepath.Join(dir, MetaFile), id.text(), 0o600)
+	return WriteVersion(files, dir, id, version)
 }
 
 // ReadIdentity reads a data directory's meta.properties. The error wraps [ErrNotFormatted] if the file does not exist.
 func ReadIdentity(files env.FS, dir string) (Identity, error) {
+	id, _, err := ReadVersion(files, dir)
+	return id, err
+}
+
+// ReadVersion is like ReadIdentity, and also returns the version of the file.
+func ReadVersion(files env.FS, dir string) (id Identity, version string, err error) {
 	name := filepath.Join(dir, MetaFile)
 	data, err := env.ReadFile(files, name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Identity{}, fmt.Errorf("%w: %s", ErrNotFormatted, dir)
+		return Identity{}, "", fmt.Errorf("%w: %s", ErrNotFormatted, dir)
 	}
 	if err != nil {
-		return Identity{}, fmt.Errorf("cannot read the data directory: %w", err)
+		return Identity{}, "", fmt.Errorf("cannot read the data directory: %w", err)
 	}
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
 	p, err := loader.LoadBytes(data)
 	if err != nil {
-		return Identity{}, damaged(name, err)
+		return Identity{}, "", damaged(name, err)
 	}
-	id, err := parseIdentity(p)
+	id, version, err = parseIdentity(p)
 	if err != nil {
-		return Identity{}, damaged(name, err)
+		return Identity{}, "", damaged(name, err)
 	}
-	return id, nil
+	return id, version, nil
 }
 
 func damaged(name string, err error) error {
 	return fmt.Errorf("%s: %w; restore the file, or set the node's own directory in log.dirs", name, err)
 }
 
-func parseIdentity(p *properties.Properties) (Identity, error) {
+func parseIdentity(p *properties.Properties) (id Identity, version string, err error) {
 	get := func(key string) string { return strings.TrimSpace(p.GetString(key, "")) }
-	if v := get("version"); v != "1" {
-		return Identity{}, fmt.Errorf("version is %q, but this program supports only 1", v)
+	if version = get("version"); !slices.Contains([]string{Shared, Importing, Imported, Exporting}, version) {
+		return Identity{}, "", fmt.Errorf("version is %q, but this program supports only 1", version)
 	}
-	id := Identity{ClusterID: get("cluster.id"), RaftBegun: get(raftBegunKey) == "true"}
+	id = Identity{ClusterID: get("cluster.id"), RaftBegun: get(raftBegunKey) == "true"}
 	if id.ClusterID == "" {
-		return Identity{}, errors.New("cluster.id is missing")
+		return Identity{}, "", errors.New("cluster.id is missing")
 	}
-	var err error
 	if id.NodeID, err = ParseNodeID(get("node.id")); err != nil {
-		return Identity{}, err
+		return Identity{}, "", err
 	}
 	if id.DirectoryID, err = image.ParseUUID(get("directory.id")); err != nil {
-		return Identity{}, fmt.Errorf("directory.id: %w", err)
+		return Identity{}, "", fmt.Errorf("directory.id: %w", err)
 	}
 	if v := get(kafkaVersionKey); v != "" {
 		level, err := strconv.ParseUint(v, 10, 15)
 		if err != nil {
-			return Identity{}, fmt.Errorf("%s is %q, must be a whole number", kafkaVersionKey, v)
+			return Identity{}, "", fmt.Errorf("%s is %q, must be a whole number", kafkaVersionKey, v)
 		}
 		id.KafkaMetadataVersion = int32(level)
 	}
-	return id, nil
+	return id, version, nil
 }
 
 // ParseNodeID parses the value of node.id.

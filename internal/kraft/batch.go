@@ -31,12 +31,12 @@ type Voter struct {
 }
 
 // Batch returns a batch with one of Kafka's records for each of the records, as [AppendRecord] writes it. There must be
-// at least one. A record that sets [FeatureMetadataVersion] changes the level for the records after it.
+// at least one. A record that sets [image.FeatureKafkaMetadataVersion] changes the level for the records after it.
 func Batch(h Header, level int32, records []*metadatapb.Record) ([]byte, error) {
 	out := make([]recordbatch.Record, len(records))
 	var values []byte
 	for i, r := range records {
-		if f := r.GetFeatureLevel(); f.GetName() == FeatureMetadataVersion {
+		if f := r.GetFeatureLevel(); f.GetName() == image.FeatureKafkaMetadataVersion {
 			level = f.Level
 		}
 		start := len(values)
@@ -114,7 +114,7 @@ func WriteSnapshot(w io.Writer, h Header, level int32, voters []Voter, records i
 				return err
 			}
 		}
-		if longer := values.record(level, r); longer != nil && r.GetFeatureLevel().GetName() != FeatureMetadataVersion {
+		if longer := values.record(level, r); longer != nil && r.GetFeatureLevel().GetName() != image.FeatureKafkaMetadataVersion {
 			batch, values = append(batch, recordbatch.Record{Value: longer[len(values):]}), longer
 		}
 	}

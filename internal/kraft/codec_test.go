@@ -64,7 +64,7 @@ func (g generator) records() (out []*metadatapb.Record) {
 		&metadatapb.RegisterBroker{
 			BrokerId: g.Int32(), IncarnationId: g.id(), BrokerEpoch: g.Int64(), DirectoryId: g.id(), Rack: maybe(g, g.text()), Fenced: g.flag(), InControlledShutdown: g.flag(),
 			Listeners: []*metadatapb.Listener{{Name: g.text(), Host: g.text(), Port: g.Uint32N(1 << 16), SecurityProtocol: SecurityProtocols[g.IntN(4)]}},
-			Features:  []*metadatapb.FeatureRange{{Name: FeatureMetadataVersion, Min: 7, Max: 33}, {Name: image.FeatureGroupVersion, Max: 1}},
+			Features:  []*metadatapb.FeatureRange{{Name: image.FeatureKafkaMetadataVersion, Min: 7, Max: 33}, {Name: image.FeatureGroupVersion, Max: 1}},
 		},
 		&metadatapb.BrokerRegistrationChange{BrokerId: g.Int32(), BrokerEpoch: g.Int64(), Fenced: maybe(g, g.flag()), InControlledShutdown: maybe(g, true)},
 		&metadatapb.UnregisterBroker{BrokerId: g.Int32(), BrokerEpoch: g.Int64()},
@@ -211,7 +211,7 @@ func eachRecord(t *testing.T, batches []byte, f func(recordbatch.Batch, recordba
 func TestABatchHasOneRecordForEachOffset(t *testing.T) {
 	partition := wrap(&metadatapb.Partition{Replicas: []int32{1}})
 	batch, err := Batch(Header{Offset: 40, Epoch: 7, TimeMs: 99}, 21, []*metadatapb.Record{
-		partition, nil, wrap(&metadatapb.FeatureLevel{Name: FeatureMetadataVersion, Level: 25}), partition,
+		partition, nil, wrap(&metadatapb.FeatureLevel{Name: image.FeatureKafkaMetadataVersion, Level: 25}), partition,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -226,7 +226,7 @@ func TestABatchHasOneRecordForEachOffset(t *testing.T) {
 }
 
 func TestASnapshotBeginsWithTheVotersAndTheLevel(t *testing.T) {
-	records := []*metadatapb.Record{wrap(&metadatapb.FeatureLevel{Name: FeatureMetadataVersion, Level: 25}), wrap(&metadatapb.Lineage{})}
+	records := []*metadatapb.Record{wrap(&metadatapb.FeatureLevel{Name: image.FeatureKafkaMetadataVersion, Level: 25}), wrap(&metadatapb.Lineage{})}
 	for i := range 3000 { // several batches
 		records = append(records, wrap(&metadatapb.Topic{Name: fmt.Sprintf("%0200d", i), TopicId: make([]byte, 16)}))
 	}

@@ -12,7 +12,7 @@ import (
 type Record struct {
 	Type Type
 	// Ours is the same change as a record of Quorate, or nil if Quorate has no such record. Features have the names of
-	// [OurFeature]. Keys of configs and numbers of enumerations are Kafka's, and Quorate does not know all of them.
+	// [image.FeatureFromKafka]. Keys of configs and numbers of enumerations are Kafka's, and Quorate does not know all of them.
 	Ours *metadatapb.Record
 	// ID is the id of an ACL that is added or removed.
 	ID image.UUID
@@ -36,7 +36,7 @@ func Decode(value []byte) (Record, error) {
 	case frame != frameVersion:
 		return Record{}, fmt.Errorf("a record has the unknown frame version %d", frame)
 	case !ok || d.version > known.version:
-		return Record{}, fmt.Errorf("a record has the unknown type %d, version %d: the records of Kafka up to %s are known", d.out.Type, d.version, ReleaseOf(LevelMax))
+		return Record{}, fmt.Errorf("a record has the unknown type %d, version %d: it is damaged, or from a release after Kafka 4.4", d.out.Type, d.version)
 	}
 	if known.read(d); d.end() != nil {
 		return Record{}, fmt.Errorf("a record of type %d, version %d is invalid: %w", d.out.Type, d.version, d.err)
@@ -117,7 +117,7 @@ func (d *decoder) listeners() []*metadatapb.Listener {
 
 func (d *decoder) features() []*metadatapb.FeatureRange {
 	return array(&d.reader, 6, func() *metadatapb.FeatureRange {
-		f := &metadatapb.FeatureRange{Name: OurFeature(d.string()), Min: d.int16(), Max: d.int16()}
+		f := &metadatapb.FeatureRange{Name: image.FeatureFromKafka(d.string()), Min: d.int16(), Max: d.int16()}
 		d.tagged()
 		return f
 	})
@@ -247,7 +247,7 @@ func (d *decoder) config() {
 }
 
 func (d *decoder) featureLevel() {
-	f := &metadatapb.FeatureLevel{Name: OurFeature(d.string()), Level: d.int16()}
+	f := &metadatapb.FeatureLevel{Name: image.FeatureFromKafka(d.string()), Level: d.int16()}
 	d.out.Ours = &metadatapb.Record{Kind: &metadatapb.Record_FeatureLevel{FeatureLevel: f}}
 	d.tagged()
 }

@@ -45,7 +45,7 @@ func (w writer) record(level int32, r *metadatapb.Record) writer {
 			return w.begin(TypeConfig, 0).int8(int32(c.ResourceType)).string(c.ResourceName).string(key).nullable(c.Value).tagged()
 		}
 	case *metadatapb.Record_FeatureLevel:
-		if name, ok := KafkaFeature(k.FeatureLevel.Name); ok {
+		if name, ok := image.FeatureToKafka(k.FeatureLevel.Name); ok {
 			return w.begin(TypeFeatureLevel, 0).string(name).int16(k.FeatureLevel.Level).tagged()
 		}
 	case *metadatapb.Record_ProducerIds:
@@ -98,7 +98,7 @@ func (w writer) registerBroker(level int32, b *metadatapb.RegisterBroker) writer
 	var features writer
 	n := 0
 	for _, f := range b.Features {
-		if name, ok := KafkaFeature(f.Name); ok {
+		if name, ok := image.FeatureToKafka(f.Name); ok {
 			features = features.string(name).int16(f.Min).int16(f.Max).tagged()
 			n++
 		}

@@ -101,19 +101,23 @@ func setProtocols(c *Config, v string) error {
 }
 
 // addListeners adds the listeners that a Kafka configuration does not have. A broker gets a GRPC listener, whose port
-// is the KAFKA port plus portsApart. A controller gets a RAFT listener, whose port is the GRPC port plus portsApart.
+// is the port of KAFKA, or of its first listener for clients, plus portsApart. A controller gets a RAFT listener, whose
+// port is the GRPC port plus portsApart.
 func (c *Config) addListeners() {
 	for _, l := range []struct {
 		role         Role
 		name, beside string
 	}{{Broker, GRPCListener, KafkaListener}, {Controller, RaftListener, GRPCListener}} {
 		beside, ok := c.Listener(l.beside)
+		if clients := c.clientListeners(); !ok && l.role == Broker && len(clients) > 0 {
+			beside, ok = clients[0], true
+		}
 		if _, exists := c.Listener(l.name); exists || !ok || !c.Has(l.role) || beside.Port > math.MaxUint16-portsApart {
 			continue
 		}
 		added := image.Listener{Name: l.name, Host: beside.Host, Port: beside.Port + portsApart}
 		c.Listeners = append(c.Listeners, added)
-		if advertised, ok := c.Advertised(l.beside); ok {
+		if advertised, ok := c.Advertised(beside.Name); ok {
 			added.Host = advertised.Host
 			c.AdvertisedListeners = append(c.AdvertisedListeners, added)
 		}

@@ -93,43 +93,55 @@ func ReadSettings(fs env.FS, name string) (map[string]string, error) {
 
 func load(fs env.FS, s Sources) (c *Config, warnings []string, err error) {
 	c = &Config{given: make(map[string]given)}
-	file, err := readProperties(fs, s.File)
+	imported := s.isImported(fs)
+	err = s.each(fs, func(name, value, source string) error {
+		if imported && name == votersKey {
+			_, err := c.takeVoters(value, source)
+			return err
+		}
+		w, err := c.take(name, value, source)
+		warnings = append(warnings, w...)
+		return err
+	})
 	if err != nil {
 		return nil, nil, err
-	}
-	for _, pair := range file {
-		w, err := c.take(pair[0], pair[1], sourceFile)
-		if err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", s.File, err)
-		}
-		warnings = append(warnings, w...)
-	}
-	for _, variable := range s.Environ {
-		name, value, _ := strings.Cut(variable, "=")
-		if key, ok := KeyOfVariable(name); ok {
-			w, err := c.take(key, value, sourceEnvironment)
-			if err != nil {
-				return nil, nil, fmt.Errorf("environment %s: %w", name, err)
-			}
-			warnings = append(warnings, w...)
-		}
-	}
-	for _, pair := range s.Set {
-		name, value, ok := strings.Cut(pair, "=")
-		if !ok {
-			return nil, nil, fmt.Errorf("--set %s is not key=value", pair)
-		}
-		w, err := c.take(strings.TrimSpace(name), strings.TrimSpace(value), sourceSet)
-		if err != nil {
-			return nil, nil, fmt.Errorf("--set: %w", err)
-		}
-		warnings = append(warnings, w...)
 	}
 	if err := c.parse(s.Partial); err != nil {
 		return nil, nil, err
 	}
 	slices.Sort(warnings)
 	return c, slices.Compact(warnings), nil
+}
+
+// each calls take for each key in the sources, in ascending order of precedence.
+func (s Sources) each(fs env.FS, take func(name, value, source string) error) error {
+	file, err := readProperties(fs, s.File)
+	if err != nil {
+		return err
+	}
+	for _, pair := range file {
+		if err := take(pair[0], pair[1], sourceFile); err != nil {
+			return fmt.Errorf("%s: %w", s.File, err)
+		}
+	}
+	for _, variable := range s.Environ {
+		name, value, _ := strings.Cut(variable, "=")
+		if key, ok := KeyOfVariable(name); ok {
+			if err := take(key, value, sourceEnvironment); err != nil {
+				return fmt.Errorf("environment %s: %w", name, err)
+			}
+		}
+	}
+	for _, pair := range s.Set {
+		name, value, ok := strings.Cut(pair, "=")
+		if !ok {
+			return fmt.Errorf("--set %s is not key=value", pair)
+		}
+		if err := take(strings.TrimSpace(name), strings.TrimSpace(value), sourceSet); err != nil {
+			return fmt.Errorf("--set: %w", err)
+		}
+	}
+	return nil
 }
 
 // readProperties reads a file in the syntax of Java's properties files. Like Kafka, it does not expand ${…}.

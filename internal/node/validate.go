@@ -36,7 +36,7 @@ func (c *Config) validate() error {
 }
 
 func (c *Config) validateListeners() error {
-	if c.kafkaNames {
+	if _, ofKafka := c.Static("controller.listener.names"); ofKafka || c.kafkaNames {
 		c.addListeners()
 	}
 	if err := c.checkControllerListeners(); err != nil {

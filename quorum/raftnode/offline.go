@@ -98,9 +98,11 @@ func OpenOffline(e *env.Env, dir string) (o *Offline, err error) {
 	if metas, o.Damaged, err = readSnapshotMetas(e.FS, dir); err != nil {
 		return nil, err
 	}
-	if o.log, err = storageOf(e).OpenLog(e.FS, filepath.Join(dir, logFile), true); err != nil {
+	log, err := storageOf(e).OpenLog(e.FS, filepath.Join(dir, logFile), true)
+	if err != nil {
 		return nil, openError(dir, logFile, err)
 	}
+	o.log = log
 	return o, o.survey(metas)
 }
 
@@ -266,17 +268,19 @@ func readSnapshotMeta(files env.FS, dir string) (*raft.SnapshotMeta, error) {
 
 // Recovered is the state that [WriteRecovered] writes for a node.
 type Recovered struct {
-	// Server is the node itself. It becomes the only voter.
+	// Server is the node itself. It becomes the only voter, unless Voters is set.
 	Server Server
 	// Index and Term are the index and the term of the snapshot. Term must be higher than every term in older logs,
 	// snapshots and votes.
 	Index, Term uint64
 	// Write writes the content of the snapshot.
 	Write func(io.Writer) error
+	// Voters are all voters, including Server, if several nodes start from equal snapshots.
+	Voters []Server
 }
 
 // WriteRecovered writes the stores for a node that continues from a snapshot: an empty log, a configuration with the
-// node as the only voter, and a term above all previous ones. dir is a temporary directory, which the caller renames
+// new voters, and a term above all previous ones. dir is a temporary directory, which the caller renames
 // after WriteRecovered has returned. Everything in it is synced.
 func WriteRecovered(e *env.Env, dir string, r Recovered) error {
 	if err := r.Server.ID.validate(); err != nil {
@@ -294,7 +298,13 @@ func WriteRecovered(e *env.Env, dir string, r Recovered) error {
 }
 
 func writeSnapshot(snapshots *snapshotStore, r Recovered) error {
-	configuration := raft.Configuration{Servers: []raft.Server{r.Server.raft()}}
+	var configuration raft.Configuration
+	if len(r.Voters) == 0 {
+		r.Voters = []Server{r.Server}
+	}
+	for _, s := range r.Voters {
+		configuration.Servers = append(configuration.Servers, s.raft())
+	}
 	// The transport is needed only to write the list of peers in the format of snapshot version 0.
 	_, peers := raft.NewInmemTransport(raft.ServerAddress(r.Server.Address))
 	sink, err := snapshots.Create(raft.SnapshotVersionMax, r.Index, r.Term, configuration, r.Index, peers)

@@ -100,7 +100,7 @@ func Prepare(ctx context.Context, o Options) (*Plan, error) {
 	}
 	var err error
 	if p.Before, p.Certain, err = load(o.Env, p.Furthest, o.ClusterID); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; omit this directory (the node's own with --without-own), or give another controller's with --directory", err)
 	}
 	above, err := judgeLineages(p.Before.Image.Lineage().Number, p.Members, p.Sources)
 	if err = o.unlessForced(err); err != nil {

@@ -60,6 +60,23 @@ func survey(e *env.Env, d Directory) (s Source, ok bool, err error) {
 	return s, true, o.Close()
 }
 
+// Read returns the Raft state in the directory of a stopped controller, and the position at the end of its log. It
+// treats all entries as committed.
+func Read(e *env.Env, d Directory, clusterID string) (Source, fsm.Position, error) {
+	s, ok, err := survey(e, d)
+	if err == nil && !ok {
+		err = fmt.Errorf("%w in %s", raftnode.ErrNoState, d.Raft)
+	}
+	if err == nil && len(s.Damaged) > 0 && judgeDamaged(s, []Source{s}) != nil {
+		err = s.Damaged[0].Err
+	}
+	if err != nil {
+		return s, fsm.Position{}, err
+	}
+	at, _, err := load(e, s, clusterID)
+	return s, at, err
+}
+
 // furthest returns the source with the most complete log, by the same rule as a Raft election: the higher term of the
 // last entry wins, then the higher index. Logs that are equal in both have the same content. Of these, furthest returns
 // the source with the newest snapshot.
@@ -97,8 +114,7 @@ func load(e *env.Env, s Source, clusterID string) (fsm.Position, fsm.Certain, er
 		at, certain, err = fsm.ReplayLog(o, from, o.LastIndex, fsm.EntriesInFlightMax)
 	}
 	if err = errors.Join(err, o.Close()); err != nil {
-		return fsm.Position{}, fsm.Certain{}, fmt.Errorf("recovery: the log in %s cannot be read to its end: %w; omit this directory (the node's own with --without-own), "+
-			"or give another controller's with --directory", s.Path, err)
+		return fsm.Position{}, fsm.Certain{}, fmt.Errorf("recovery: the log in %s cannot be read to its end: %w", s.Path, err)
 	}
 	return at, certain, nil
 }

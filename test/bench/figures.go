@@ -140,6 +140,10 @@ var Figures = []Figure{
 		Reference: "Kafka with the same setting", RatioAtLeast: 2},
 	{What: "the same, 240 records at a time", Unit: "/s", Name: "FlushedProduceBesideKafka", Metric: "batched-",
 		Reference: "Kafka with the same setting", RatioAtLeast: 2},
+	{What: "import 200,000 partitions from Kafka's metadata log, with two changes each", Unit: "s", Name: "ImportKafka",
+		Reference: "20,000 partitions", AtMost: 10},
+	{What: "the same: processor time a partition", Unit: "µs", Name: "ImportKafka", Metric: "linear-", Reference: "20,000 partitions", RatioAtMost: 1.5},
+	{What: "the same: allocated memory a partition", Unit: "B", Name: "ImportKafka", Metric: "memory-", Reference: "20,000 partitions", RatioAtMost: 1.5},
 	{What: "produce one 1 KiB record alone, acks=all RF 3", Unit: "ms", Name: "ProduceOne", Reference: "acks=1 RF 1, same client"},
 }
 

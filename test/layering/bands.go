@@ -31,6 +31,7 @@ var bands = []band{
 	{"cmd/quorate/node", 54, both},
 	{".", 53, both},
 	{"cmd/quorate/console", 52, both},
+	{"internal/migrate", 54, both},
 	{"internal/node", 52, both},
 	{"cmd/quorate/inspect", 50, both},
 	{"internal/kafkaquorum", 51, both},

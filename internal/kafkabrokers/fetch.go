@@ -65,7 +65,7 @@ func (s *server) poll(ctx context.Context, req *kmsg.FetchRequest, wait time.Dur
 	defer timer.Stop()
 	for p := req.Topics[0].Partitions[0]; ; {
 		claim, isOwn, changed := s.node.Claim()
-		resp, isNews := redirect(claim, p.CurrentLeaderEpoch)
+		resp, isNews := s.redirect(claim, p.CurrentLeaderEpoch)
 		if isOwn && !isNews {
 			var why *controllerpb.Error
 			if resp, isNews, why = s.read(ctx, req, claim); why != nil {
@@ -178,15 +178,19 @@ func (s *server) translateFrom(from image.MetadataOffset, bytesMax int) (*transl
 
 // redirect returns the response for a broker that must ask the controller of the claim. isNews reports whether the broker
 // does not know the claim yet.
-func redirect(claim *controllerpb.ActiveController, brokerEpoch int32) (resp *kmsg.FetchResponse, isNews bool) {
+//
+// If the broker already knows the claim of another controller, the response is empty and has no error. After a fetch timeout,
+// Kafka 4.0 asks only its bootstrap servers until one of them returns no error, and the active controller may not be among them.
+func (s *server) redirect(claim *controllerpb.ActiveController, brokerEpoch int32) (resp *kmsg.FetchResponse, isNews bool) {
 	epoch := int32(claim.GetControllerEpoch())
 	if claim == nil || epoch < brokerEpoch {
 		return unavailable(), false
 	}
 	resp, out := fetchResponse(claim)
-	out.ErrorCode = kerr.NotLeaderForPartition.Code
 	if brokerEpoch < epoch {
 		out.ErrorCode = kerr.FencedLeaderEpoch.Code
+	} else if claim.GetNodeId() == int32(s.cfg.NodeID) { // without an error, the broker would stay with a former leader
+		out.ErrorCode = kerr.NotLeaderForPartition.Code
 	}
 	return resp, brokerEpoch < epoch
 }

@@ -70,6 +70,27 @@ func TestFailoverKeepsTheTranslation(t *testing.T) {
 	})
 }
 
+// A standby returns no error, so that Kafka 4.0 leaves its bootstrap servers. A former leader must return one.
+func TestBrokerIsSentBackToTheLeader(t *testing.T) {
+	run(t, 3, 33, func(r *rig) {
+		b, old := r.start(1), r.active()
+		ask := func(m *quorumtest.Member) kmsg.FetchResponseTopicPartition {
+			resp, err := send[*kmsg.FetchResponse](r.t.Context(), r, m, b.fetchRequest())
+			r.check(err)
+			return resp.Topics[0].Partitions[0]
+		}
+		for _, m := range r.Members {
+			if p := ask(m); m != old && (p.ErrorCode != 0 || len(p.RecordBatches) > 0 || p.CurrentLeader.LeaderID != int32(old.ID)) {
+				r.t.Errorf("standby %d returns %+v", m.ID, p)
+			}
+		}
+		r.Isolate(old)
+		time.Sleep(5 * time.Second)
+		r.contains(kerr.ErrorForCode(ask(old).ErrorCode), "NOT_LEADER")
+		r.Join(old)
+	})
+}
+
 func TestFetchWaitsForRecords(t *testing.T) {
 	run(t, 1, 33, func(r *rig) {
 		b := r.start(1)

@@ -81,7 +81,7 @@ func (r *rig) await(what string, holds func(*image.Image) bool) {
 func send[R kmsg.Response](ctx context.Context, r *rig, m *quorumtest.Member, req kmsg.Request) (R, error) {
 	r.t.Helper()
 	if r.apis[m.Node] == nil {
-		r.apis[m.Node] = kafkabrokers.APIs(m.Node, kafkabrokers.Config{ClusterID: quorumtest.ClusterID, Clock: m.Clock, Logger: m.Config.Logger})
+		r.apis[m.Node] = kafkabrokers.APIs(m.Node, kafkabrokers.Config{ClusterID: quorumtest.ClusterID, NodeID: m.Config.NodeID, Clock: m.Clock, Logger: m.Config.Logger})
 	}
 	api := r.apis[m.Node][slices.IndexFunc(r.apis[m.Node], func(a kafka.API) bool { return int16(a.Key) == req.Key() })]
 	received := kmsg.RequestForKey(req.Key())
@@ -243,7 +243,7 @@ func (b *broker) fetch(m *quorumtest.Member) []byte {
 	case id.EndOffset != -1 || p.DivergingEpoch.Epoch != -1:
 		b.t.Fatalf("a broker at offset %d must not truncate its log: %+v", b.end, p)
 	default:
-		if b.apply(b.metadata.Fork(), p.RecordBatches); p.HighWatermark < b.end {
+		if b.apply(b.metadata.Fork(), p.RecordBatches); p.HighWatermark < b.end && (p.HighWatermark != -1 || len(p.RecordBatches) > 0) {
 			b.t.Fatalf("the high watermark %d is below the end %d", p.HighWatermark, b.end)
 		}
 	}

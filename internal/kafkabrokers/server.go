@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/quorate/quorate/broker/kafka"
+	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
 	"github.com/quorate/quorate/internal/loglimit"
 	"github.com/quorate/quorate/internal/security"
@@ -29,6 +30,7 @@ const (
 // Config contains the identity and the environment of the controller.
 type Config struct {
 	ClusterID string
+	NodeID    image.BrokerID
 	Clock     env.Clock
 	Logger    *slog.Logger
 }

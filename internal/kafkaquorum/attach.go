@@ -60,7 +60,7 @@ func Attach(n *quorum.Node, cfg Config) {
 		backend := kafka.Backend{
 			Metadata: view{n, &cfg}, Settings: n.Setting, Admin: newAdmin(n, &cfg, peers),
 			Controller: &kafka.Controller{
-				Active: n.ActiveController, APIs: kafkabrokers.APIs(n, kafkabrokers.Config{ClusterID: cfg.ClusterID, Clock: cfg.Env.Clock, Logger: cfg.Logger}),
+				Active: n.ActiveController, APIs: kafkabrokers.APIs(n, kafkabrokers.Config{ClusterID: cfg.ClusterID, NodeID: cfg.NodeID, Clock: cfg.Env.Clock, Logger: cfg.Logger}),
 			},
 		}
 		return errors.Join(kafka.NewServer(cfg.Kafka, backend, cfg.Env.Clock, cfg.Logger, cfg.Metrics).Run(ctx, listener), peers.Close())

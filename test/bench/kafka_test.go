@@ -123,7 +123,7 @@ func measureQuorum(b *testing.B, k *kafka.Release, c controllers) map[string]flo
 	var brokers []*kafka.Server
 	var seeds []string
 	for id := 1; id <= 3; id++ {
-		s := k.Broker(b, c.Quorum, id)
+		s := k.Broker(b, c.Quorum, id, "initial.broker.registration.timeout.ms=180000")
 		defer s.Kill(b)
 		s.Kill(b)
 		brokers, seeds = append(brokers, s), append(seeds, s.Address)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"regexp"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -121,9 +122,12 @@ type kafkaRun struct {
 func measureQuorum(b *testing.B, k *kafka.Release, c controllers) map[string]float64 {
 	defer c.stop()
 	var brokers []*kafka.Server
-	var seeds []string
+	var seeds, voters []string
+	for i, id := range c.ids { // the log of a static quorum of Kafka does not contain its voters
+		voters = append(voters, fmt.Sprint(id, "@", c.Controllers[i]))
+	}
 	for id := 1; id <= 3; id++ {
-		s := k.Broker(b, c.Quorum, id, "initial.broker.registration.timeout.ms=180000")
+		s := k.Broker(b, c.Quorum, id, "controller.quorum.voters="+strings.Join(voters, ","))
 		defer s.Kill(b)
 		s.Kill(b)
 		brokers, seeds = append(brokers, s), append(seeds, s.Address)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorate/quorate/internal/client"
 	"github.com/quorate/quorate/internal/security"
+	"github.com/quorate/quorate/internal/security/acl"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 )
 
@@ -18,6 +19,8 @@ import (
 type Controller struct {
 	// Active returns the active controller, or nil if none is known.
 	Active func() *controllerpb.ActiveController
+	// HasLoaded reports whether the controller has caught up with the quorum since its start.
+	HasLoaded func() bool
 	// APIs are the APIs that only brokers use.
 	APIs []API
 }
@@ -71,7 +74,12 @@ func brokersOnly(key kmsg.Key, min, max int16, handle handler) entry {
 		handle: func(s *Server, r *request) {
 			im := s.backend.Metadata.Image()
 			r.guard = guard{Access: s.cfg.Authorizer.Access(im, r.caller, row), s: s, r: r, im: im}
-			if r.guard.whole(r.guard.Admit()) {
+			switch {
+			case !r.guard.Allows(acl.ClusterAction, acl.Cluster, acl.ClusterName) && !s.backend.Controller.HasLoaded():
+				// The ACL may be missing here only for now, and a Kafka broker ends its process after a refused Fetch.
+				s.warnOf(r, "this controller has not loaded the ACLs yet")
+				r.hangUp(reasonLoading)
+			case r.guard.whole(r.guard.Admit()):
 				handle(s, r)
 			}
 		}}

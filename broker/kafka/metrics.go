@@ -34,6 +34,7 @@ const (
 	reasonExpired          = "session expired"
 	reasonWithdrawn        = "credential withdrawn"
 	reasonRate             = "connection rate exceeded"
+	reasonLoading          = "metadata not loaded"
 )
 
 // Results of logins in the metrics.
@@ -47,7 +48,7 @@ const (
 var reasons = [...]string{
 	reasonDone, reasonPeerClosed, reasonShutdown, reasonIdle, reasonStalled, reasonSize, reasonForeign, reasonMalformed, reasonPanic,
 	reasonUnknownKey, reasonVersion, reasonTooMany, reasonTooManyOfAddress, reasonHandshake, reasonProduceFailed, reasonRecords,
-	reasonLogin, reasonLoginTime, reasonEvicted, reasonExpired, reasonWithdrawn, reasonRate, reasonTooManyOfUser,
+	reasonLogin, reasonLoginTime, reasonEvicted, reasonExpired, reasonWithdrawn, reasonRate, reasonTooManyOfUser, reasonLoading,
 }
 
 // Metrics contains the metrics of one or more listeners.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -60,11 +61,23 @@ func Attach(n *quorum.Node, cfg Config) {
 		backend := kafka.Backend{
 			Metadata: view{n, &cfg}, Settings: n.Setting, Admin: newAdmin(n, &cfg, peers),
 			Controller: &kafka.Controller{
-				Active: n.ActiveController, APIs: kafkabrokers.APIs(n, kafkabrokers.Config{ClusterID: cfg.ClusterID, NodeID: cfg.NodeID, Clock: cfg.Env.Clock, Logger: cfg.Logger}),
+				Active: n.ActiveController, HasLoaded: hasLoaded(n),
+				APIs: kafkabrokers.APIs(n, kafkabrokers.Config{ClusterID: cfg.ClusterID, NodeID: cfg.NodeID, Clock: cfg.Env.Clock, Logger: cfg.Logger}),
 			},
 		}
 		return errors.Join(kafka.NewServer(cfg.Kafka, backend, cfg.Env.Clock, cfg.Logger, cfg.Metrics).Run(ctx, listener), peers.Close())
 	})
+}
+
+// hasLoaded returns a function that reports whether a controller is ready, or was ready at an earlier call.
+func hasLoaded(n *quorum.Node) func() bool {
+	var loaded atomic.Bool
+	return func() bool {
+		if ready, _ := n.Ready(); ready {
+			loaded.Store(true)
+		}
+		return loaded.Load()
+	}
 }
 
 // newAdmin returns the backend for changes. They stay in the process, because a controller's certificate does not permit

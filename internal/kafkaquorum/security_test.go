@@ -17,6 +17,7 @@ import (
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/client"
+	"github.com/quorate/quorate/internal/node"
 	"github.com/quorate/quorate/internal/security/certs"
 	"github.com/quorate/quorate/internal/security/certs/certstest"
 	"github.com/quorate/quorate/internal/security/secret"
@@ -56,6 +57,21 @@ func TestRequestsOfBrokersNeedClusterAction(t *testing.T) {
 		if _, err := r.dial(r.store(""), addressOf(active)).Request(t.Context(), newTopic("a", 1)); err == nil {
 			t.Error("a client without a certificate was served")
 		}
+	})
+}
+
+// A Kafka broker ends its process if a controller refuses its Fetch request.
+func TestControllerWithoutMetadataRefusesNoBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, true)
+		active, _ := r.active()
+		allow(t, r.dial(r.store("admin"), addressOf(active)), "User:CN=kafka", "*", kmsg.ACLOperationClusterAction)
+		r.run(spare, node.FormatOptions{NoInitialControllers: true}) // it gets metadata only when it is added
+		time.Sleep(5 * time.Second)
+		if resp, err := r.dial(r.store("kafka"), addressOf(spare)).Request(t.Context(), kmsg.NewPtrFetchRequest()); err == nil {
+			t.Errorf("the connection was not closed: %+v", resp)
+		}
+		r.wantLine("host=n4", "has not loaded the ACLs")
 	})
 }
 

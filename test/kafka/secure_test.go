@@ -97,12 +97,14 @@ func TestBrokerWithACertificate(t *testing.T) {
 	k := kafka.Get(t, kafka.OldestBroker)
 	q := startSecureQuorum(t, k, "SSL")
 	q.Must(t, "cert", "create", "--ca", q.tls, "--user", "kafka")
-	b := q.broker(t, 1, "SSL", "listener.name.controller.ssl.keystore.location="+q.tls+"/user-kafka.pem", "initial.broker.registration.timeout.ms=600000")
-	b.AwaitLog(t, "CLUSTER_AUTHORIZATION_FAILED")
+	b := q.broker(t, 1, "SSL", "listener.name.controller.ssl.keystore.location="+q.tls+"/user-kafka.pem")
+	b.AwaitLog(t, "ClusterAuthorizationException")
+	b.AwaitExit(t)
 	if brokers, err := q.Brokers(t); err != nil || len(brokers) > 0 {
 		t.Errorf("without the right: brokers %v, %v", brokers, err)
 	}
 	q.Must(t, "acl", "add", "--principal", "User:kafka", "--operation", "cluster-action,create", "--on-cluster")
+	b.Start(t)
 	b.AwaitReady(t)
 	console{t, k, "--bootstrap-server " + b.Address + " --command-config " + filepath.Join(q.Dir, "client.properties")}.want(0, "kafka-topics @ --create --topic orders --replication-factor 1")
 	certificate := writeFile(t, "security.protocol=SSL", "ssl.keystore.type=PEM", "ssl.keystore.location="+q.tls+"/user-admin.pem",

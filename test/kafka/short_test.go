@@ -24,5 +24,5 @@ func TestShortScenario(t *testing.T) {
 	broker.want(0, "kafka-console-consumer @ --topic orders --partition 0 --offset earliest --max-messages 1 --timeout-ms 60000", "(?m)^first$")
 	controllers.await("kafka-metadata-quorum @ describe --replication", `(?m)^1\s.*Observer`)
 	b.Stop(t)
-	q.AwaitBroker(t, 1, "fenced")
+	q.AwaitBroker(t, 1, "FENCED")
 }

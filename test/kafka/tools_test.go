@@ -75,7 +75,9 @@ func TestToolsOnControllers(t *testing.T) {
 			c.await("kafka-metadata-quorum @ describe --replication", `(?m)^100\d\s+\S+\s+\d+\s+0\s.*Leader`, `(?m)^100\d\s.*Follower`, `(?m)^2\s+\S+\s+\d+\s+0\s.*Observer`)
 			c.want(0, "kafka-cluster cluster-id @", q.ClusterID)
 			c.want(0, "kafka-cluster list-endpoints @", `1003 +127.0.0.1 +`+strings.TrimPrefix(q.Controllers[2], "127.0.0.1:")+` .*controller`)
-			c.want(1, "kafka-cluster unregister @ --id 77", "not registered")
+			if version == kafka.Newest { // older tools do not send the request to controllers
+				c.want(1, "kafka-cluster unregister @ --id 77", "not registered")
+			}
 			testFeatures(c)
 			testFeatures(console{t, k, "--bootstrap-server " + q.Kafka[0]})
 			testConfigs(c)

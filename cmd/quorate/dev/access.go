@@ -1,16 +1,12 @@
 package dev
 
 import (
-	"context"
-	"net"
-
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/quorate/quorate/cmd/quorate/inspect"
 	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/internal/cluster/runner"
 	"github.com/quorate/quorate/internal/env"
-	"github.com/quorate/quorate/internal/security/certs"
 )
 
 // access returns how the clients of package chaos reach the cluster. In a secure cluster they are the user [Admin], whose
@@ -29,20 +25,6 @@ func (p endpoint) access(e *env.Env) (a chaos.Access, login inspect.Login, err e
 		return a, login, err
 	}
 	a.ObserverTLS, err = Credentials{CA: admin.CA, Certificate: Authority(p.SecureDir).Keystore(runner.Observer)}.TLS(e)
-	a.Network = reloading{reloading{e.Network, a.TLS}, a.ObserverTLS}
+	a.Network = a.ObserverTLS.Reloading(a.TLS.Reloading(e.Network))
 	return a, login, err
-}
-
-// reloading is a network that reads the files of a store again before each connection. So its clients continue to work
-// when certificates or CAs are replaced.
-type reloading struct {
-	env.Network
-	store *certs.Store // nil without TLS
-}
-
-func (r reloading) Dial(ctx context.Context, address string) (net.Conn, error) {
-	if r.store != nil {
-		_ = r.store.Reload() // after an error, the previous content stays in use
-	}
-	return r.Network.Dial(ctx, address)
 }

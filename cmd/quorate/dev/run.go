@@ -136,7 +136,7 @@ func (s *supervisor) open() (err error) {
 	if err := prepare(s.env, s.options, s.cluster, s.dir); err != nil {
 		return err
 	}
-	s.client, err = client.New(client.Config{Network: reloading{s.env.Network, s.tls}, Controllers: s.cluster.Controllers, ClusterID: s.cluster.ClusterID, TLS: s.tls})
+	s.client, err = client.New(client.Config{Network: s.tls.Reloading(s.env.Network), Controllers: s.cluster.Controllers, ClusterID: s.cluster.ClusterID, TLS: s.tls})
 	return err
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/quorate/quorate/internal/client"
 	controllerpb "github.com/quorate/quorate/proto/controller/v1"
 	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
+	operator "github.com/quorate/quorate/quorum/client"
 )
 
 // controllersDefault contains the controllers' addresses of a cluster that `quorate dev` starts with its default ports.
@@ -31,15 +32,16 @@ func (a *app) connect() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	store, err := a.tls()
+	files, err := a.tlsFiles()
 	if err != nil {
 		return nil, err
 	}
-	c, err := client.New(client.Config{Network: a.env.Network, Controllers: addresses, TLS: store})
-	if err != nil {
+	cfg := operator.Config{Network: a.env.Network, Controllers: addresses, Files: files}
+	if err := cfg.Validate(); err != nil {
 		return nil, usage(fmt.Errorf("--controllers or QUORATE_CONTROLLERS: %s", strings.TrimPrefix(err.Error(), "client: Controllers: ")))
 	}
-	return c, nil
+	c, err := operator.New(cfg)
+	return c, tlsUsage(errors.Unwrap(err))
 }
 
 // addresses returns the controllers' addresses from --controllers or --cluster. Without these flags it uses

@@ -10,6 +10,7 @@ import (
 	"github.com/quorate/quorate/cmd/quorate/dev"
 	"github.com/quorate/quorate/cmd/quorate/inspect"
 	"github.com/quorate/quorate/internal/security/certs"
+	"github.com/quorate/quorate/quorum/client"
 )
 
 // registerCredentials adds the global flags for a secure cluster. No flag takes a secret, because all users of a machine
@@ -47,20 +48,33 @@ func (a *app) credentials() dev.Credentials {
 	return c
 }
 
-// tls returns the certificates of the command, or nil if it uses no TLS.
-func (a *app) tls() (*certs.Store, error) {
+// tlsFiles returns the files with the certificates of the command, or the zero value if it uses no TLS.
+func (a *app) tlsFiles() (client.Files, error) {
 	c := a.credentials()
 	if c.CA == "" && c.Certificate+c.Key != "" {
-		return nil, usage(errors.New("a certificate is given, but no CA to verify the nodes; add --tls-ca"))
+		return client.Files{}, usage(errors.New("a certificate is given, but no CA to verify the nodes; add --tls-ca"))
 	}
 	if c.CA != "" && c.Certificate == "" {
-		return nil, usage(errors.New("a CA is given, but the nodes also require your certificate; add --tls-cert"))
+		return client.Files{}, usage(errors.New("a CA is given, but the nodes also require your certificate; add --tls-cert"))
 	}
-	store, err := c.TLS(a.env)
-	if err != nil {
-		return nil, usage(fmt.Errorf("--tls-ca, --tls-cert or --tls-key: %w", err))
+	return client.Files{CA: c.CA, Certificate: c.Certificate, Key: c.Key}, nil
+}
+
+// tls returns the certificates of the command, or nil if it uses no TLS.
+func (a *app) tls() (*certs.Store, error) {
+	if _, err := a.tlsFiles(); err != nil {
+		return nil, err
 	}
-	return store, nil
+	store, err := a.credentials().TLS(a.env)
+	return store, tlsUsage(err)
+}
+
+// tlsUsage returns the failure for an invalid file with certificates, or nil for nil.
+func tlsUsage(err error) error {
+	if err == nil {
+		return nil
+	}
+	return usage(fmt.Errorf("--tls-ca, --tls-cert or --tls-key: %w", err))
 }
 
 // login returns the user and the password for SASL, or the zero value.

@@ -59,6 +59,7 @@ type Handlers struct {
 	ListDeletions               func(context.Context, *controllerpb.ListDeletionsRequest) (*controllerpb.ListDeletionsResponse, error)
 	CheckStop                   func(context.Context, *controllerpb.CheckStopRequest) (*controllerpb.CheckStopResponse, error)
 	ReadLog                     func(*controllerpb.ReadLogRequest, grpc.ServerStreamingServer[controllerpb.ReadLogResponse]) error
+	Watch                       func(*controllerpb.WatchRequest, grpc.ServerStreamingServer[controllerpb.WatchResponse]) error
 	DescribeReplicas            func(context.Context, *brokerpb.DescribeReplicasRequest) (*brokerpb.DescribeReplicasResponse, error)
 	ReadHistory                 func(*controllerpb.ReadHistoryRequest, grpc.ServerStreamingServer[controllerpb.ReadHistoryResponse]) error
 	ConfirmLineage              func(context.Context, *controllerpb.ConfirmLineageRequest) (*controllerpb.ConfirmLineageResponse, error)

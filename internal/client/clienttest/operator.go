@@ -86,6 +86,15 @@ func (c *Controller) ReadLog(r *controllerpb.ReadLogRequest, s grpc.ServerStream
 	return h.ReadLog(r, s)
 }
 
+// Watch implements ReaderApi.
+func (c *Controller) Watch(r *controllerpb.WatchRequest, s grpc.ServerStreamingServer[controllerpb.WatchResponse]) error {
+	h, _ := c.now()
+	if h.Watch == nil {
+		return status.Error(codes.Unimplemented, "not set")
+	}
+	return h.Watch(r, s)
+}
+
 // DescribeReplicas implements ReplicaStatusApi.
 func (c *Controller) DescribeReplicas(ctx context.Context, r *brokerpb.DescribeReplicasRequest) (*brokerpb.DescribeReplicasResponse, error) {
 	h, _ := c.now()

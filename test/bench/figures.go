@@ -51,6 +51,7 @@ var Figures = []Figure{
 	{What: "the same behind gRPC", Unit: "ms", Name: "CommitOne",
 		Reference: "bare hashicorp/raft, one caller, no gRPC", RatioAtMost: 1.6},
 	{What: "the same with TLS", Unit: "ms", Name: "TLSCommit", Reference: "without TLS", RatioAtMost: 1.15},
+	{What: "a change is sent → a Go observer has it, median", Unit: "ms", Name: "Observe", Reference: "commit latency behind gRPC", RatioAtMost: 1.5},
 	{What: "create 900 topics × 10 partitions in one request", Unit: "ms", Name: "CreateTopics",
 		Reference: "bare hashicorp/raft, the same bytes", AtMost: 1000, RatioAtMost: 4},
 	{What: "create one topic by a Kafka client: median until answered", Unit: "ms", Name: "OneTopic", Metric: "create-",

@@ -85,6 +85,7 @@ func (n *Node) gauges() []prometheus.Collector {
 		gauge("quorate_raft_applied_index", "Index of the last applied Raft entry.", n.fsm.AppliedIndex),
 		gauge("quorate_raft_commit_index", "Index of the last Raft entry that is known to be committed.", opened(n.raft.CommitIndex)),
 		gauge("quorate_streams_open", "Open metadata streams.", n.metrics.StreamsOpen.Load),
+		gauge("quorate_watchers_open", "Open streams of observers and watchers. The limit is 128.", n.metrics.WatchersOpen.Load),
 	}
 }
 

@@ -137,7 +137,7 @@ func TestEveryMethodHasARow(t *testing.T) {
 func TestRolesDoNotContainEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startEcho(t)
-		const reads = " ReaderApi ReplicaStatusApi"
+		const reads = " ReaderApi ReplicaStatusApi Observe"
 		for who, c := range map[string]struct {
 			conn    *grpc.ClientConn
 			allowed string
@@ -173,7 +173,7 @@ func TestEveryMessageHasTheIDOfTheCertificate(t *testing.T) {
 			field, ok := map[protoreflect.Name]protoreflect.Name{
 				"BrokerApi": "broker_id", "MetadataStream": "broker_id", "ReplicaApi": "replica_id", "ControllerApi": "controller_id",
 			}[m.Parent().Name()]
-			if !ok {
+			if !ok || name == controllerpb.MetadataStream_Observe_FullMethodName { // a read, which ignores the id
 				continue
 			}
 			send := s.open(t.Context(), node, name)

@@ -1,10 +1,3 @@
-// Package bufferpool keeps buffers for gRPC's messages and frames.
-//
-// gRPC's own pool clears a buffer each time it is used, and has no size between 32 KiB and 1 MiB. A broker that
-// replicates records would spend about 7 % of its processor time on this. gRPC writes every byte that it sends or
-// decodes, so the old content of a buffer is never read.
-//
-// All methods may be called from any goroutine. The package starts none.
 package bufferpool
 
 import (

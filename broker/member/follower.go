@@ -44,7 +44,11 @@ type Reply struct {
 type Follower struct {
 	role
 	leader image.BrokerID
-	round  uint64 // of the last reply; r.p.Changing protects it
+
+	// r.p.Changing protects the following fields.
+	round uint64 // of the last reply
+	// agreed is set when the leader has accepted the log. Within its epoch, the logs cannot diverge again.
+	agreed bool
 }
 
 // Leader returns the registration of the leader, which contains its listeners.
@@ -107,7 +111,7 @@ func (f *Follower) Append(reply Reply, write func() error) error {
 		}
 	}
 	r.RaiseHighWatermark(partition.FollowerHighWatermark(reply.HighWatermark, 0, r.end.Load()))
-	f.round = reply.Round
+	f.round, f.agreed = reply.Round, true
 	return nil
 }
 
@@ -115,7 +119,7 @@ func (f *Follower) Append(reply Reply, write func() error) error {
 func (f *Follower) diverged(log epochs, reply Reply) error {
 	r := f.r
 	to := partition.TruncationOffset(log, partition.EpochEnd{Epoch: reply.Epoch, EndOffset: reply.EpochEnd}, reply.From, log.end)
-	if to < 0 || to >= log.end { // a repeated reply, after the log has grown to the same offset again
+	if f.agreed || to < 0 || to >= log.end { // a repeated reply, after the log has grown to the same offset again
 		return fmt.Errorf("%w: leader epoch %d ends at offset %d, which does not contradict the log", ErrStale, reply.Epoch, reply.EpochEnd)
 	}
 	loss, committed := r.p.LossFrom(to, f.epoch), to < r.high.Load()

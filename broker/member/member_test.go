@@ -10,8 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorate/quorate/broker/metadata"
 	"github.com/quorate/quorate/broker/partition"
 	"github.com/quorate/quorate/fsm/image"
+	"github.com/quorate/quorate/internal/engine"
 	"github.com/quorate/quorate/internal/env/faultenv"
 	"github.com/quorate/quorate/internal/logend"
 	"github.com/quorate/quorate/quorum/client"
@@ -132,5 +134,37 @@ func TestFollowerBeforeASnapshotNeverSkipsIt(t *testing.T) {
 		if f.end != c.want {
 			t.Errorf("%v fetches from %d, want %d", c.follower, f.end, c.want)
 		}
+	}
+}
+
+// changingLog is an epochLog that can be truncated.
+type changingLog struct{ epochLog }
+
+func (l *changingLog) Truncate(end int64) error {
+	l.epochLog = l.epochLog[:end]
+	return nil
+}
+
+// The leader may have committed the records that the follower has copied since the first delivery of the reply.
+func TestRepeatedReplyRemovesNoRecords(t *testing.T) {
+	cfg := Config{ID: 1}.withDefaults()
+	s := &storage{cfg: &cfg}
+	s.host = engine.NewHost(engine.HostConfig{
+		ID: cfg.ID, Env: cfg.Env, Logger: cfg.Logger,
+		Links: engine.Links{Received: metadata.NewCell(), Epoch: func() image.BrokerEpoch { return 1 }},
+	}, hosting{s})
+	log := &changingLog{epochLog{1, 2}}
+	r, err := newReplica(s, image.PartitionID{}, log)
+	if err == nil {
+		_, err = r.p.Step(partition.BecomeFollower{Partition: image.Partition{Leader: 2, LeaderEpoch: 3}})
+	}
+	f := &Follower{role: role{r: r, epoch: 3}, leader: 2}
+	diverging := Reply{LeaderEpoch: 3, From: 2, To: 2, Diverging: true, Epoch: 1, EpochEnd: 1}
+	copyRecord := func() error { log.epochLog = append(log.epochLog, 3); return nil }
+	if err := errors.Join(err, f.Append(diverging, nil), f.Append(Reply{LeaderEpoch: 3, From: 1, To: 2}, copyRecord)); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.Append(diverging, nil); !errors.Is(err, ErrStale) || !slices.Equal(log.epochLog, epochLog{1, 3}) {
+		t.Errorf("after the repeated reply, the log is %v and the error is %v", log.epochLog, err)
 	}
 }

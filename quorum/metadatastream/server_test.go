@@ -82,6 +82,8 @@ func TestWrongRequestsNameTheirCauseWithoutAnAlarm(t *testing.T) {
 			"token is damaged":        {ResumeToken: "12"},
 			"the limit is 1000":       {Topics: make([]string, 1001)},
 			"neither the name":        {TopicPrefixes: []string{""}},
+			`"a,b" is neither`:        {Topics: []string{"a,b"}},
+			`"a*" is neither`:         {TopicPrefixes: []string{"a*"}},
 		} {
 			wantError(t, endOf(t.Context(), reader.Watch, request), want)
 		}

@@ -17,6 +17,8 @@ const (
 	tokenVersion = 1
 	// filterItemsMax limits the names and prefixes of one watch.
 	filterItemsMax = 1000
+	// topicCharacters are the characters of topic names. A filter with any other one would never select a topic.
+	topicCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 )
 
 // token is the place at which a watch continues. It contains nothing that only one controller knows.
@@ -63,8 +65,8 @@ func filterOf(r *controllerpb.WatchRequest) (filter, error) {
 	set := func(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 	f := filter{set(r.GetTopics()), set(r.GetTopicPrefixes())}
 	for _, name := range slices.Concat(f.names, f.prefixes) {
-		if name == "" || len(name) > controllerpb.EchoMax {
-			return filter{}, invalid("%q is neither the name of a topic nor its beginning: correct or remove it", name)
+		if name == "" || len(name) > controllerpb.EchoMax || strings.Trim(name, topicCharacters) != "" {
+			return filter{}, invalid("%q is neither the name of a topic nor its beginning: use only letters, digits, '.', '_' and '-', and no patterns", name)
 		}
 	}
 	return f, nil

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -145,6 +146,9 @@ func (v View) place(pool string, brokers []placeable, count int32, factor int) (
 	lists, err := newPlacer(brokers, v.Rand).place(count, factor)
 	if err == nil {
 		return lists, nil
+	}
+	if pool != "" && factor > 0 && brokerCount(v.Image.Pool(pool)) == 0 {
+		err = errors.New("no broker is registered: correct the name of the pool, or start a broker in it; `quorate broker list` shows the pools")
 	}
 	if pool != "" || brokerCount(v.Image.DefaultPool()) < v.Image.BrokerCount() {
 		err = fmt.Errorf("in %s, %w", poolText(pool), err)

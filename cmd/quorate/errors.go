@@ -156,6 +156,10 @@ func explain(err error) *failure {
 			return unavailable(controllerpb.ErrorCode_ERROR_CODE_REQUEST_TIMED_OUT, "%s", plain(withoutStatus(err)))
 		case codes.Unimplemented:
 			return refused(controllerpb.ErrorCode_ERROR_CODE_UNSUPPORTED_VERSION, "the node does not serve this request: %s", s.Message())
+		case codes.Internal:
+			if strings.HasPrefix(s.Message(), "grpc: error while marshaling") && strings.HasSuffix(s.Message(), "invalid UTF-8") {
+				return refused(controllerpb.ErrorCode_ERROR_CODE_INVALID_REQUEST, "a name or value is not valid UTF-8: convert the text, or encode binary data as Base64")
+			}
 		}
 		return &failure{code: codeUnknown, message: s.Message(), exit: exitRefused}
 	}

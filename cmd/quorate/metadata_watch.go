@@ -131,7 +131,11 @@ func (w *typedWatch) show(m *controllerpb.WatchResponse) error {
 		if b.GetRemoved() {
 			state = "removed"
 		}
-		line(b.GetCause(), b.GetReason(), "broker %d %s epoch=%d", b.GetRegistration().GetBrokerId(), state, b.GetRegistration().GetBrokerEpoch())
+		text := fmt.Sprintf("broker %d %s epoch=%d", b.GetRegistration().GetBrokerId(), state, b.GetRegistration().GetBrokerEpoch())
+		if pool := b.GetRegistration().GetPool(); pool != "" {
+			text += " pool=" + pool
+		}
+		line(b.GetCause(), b.GetReason(), "%s", text)
 	}
 	for _, t := range m.GetTopics() {
 		line(t.GetCause(), 0, "topic %s %s %s", t.GetName(), uuid(t.GetTopicId()), watchedTopicText(t))

@@ -15,7 +15,7 @@ import (
 
 // The controller fails during the state and after it. The command resets, resumes, and ends with a refusal.
 func TestMetadataWatch(t *testing.T) {
-	broker := &metadatapb.RegisterBroker{BrokerId: 1, BrokerEpoch: 5, IncarnationId: id16(16), DirectoryId: id16(32)}
+	broker := &metadatapb.RegisterBroker{BrokerId: 1, BrokerEpoch: 5, IncarnationId: id16(16), DirectoryId: id16(32), Pool: "kv"}
 	partition := orders().GetPartitions()[0].GetState()
 	cause := &metadatapb.Cause{Name: "SessionExpired", BrokerId: new(int32(1))}
 	state := &controllerpb.WatchResponse{

@@ -74,6 +74,7 @@ func TestCommandsWaitThroughHeartbeats(t *testing.T) {
 		d.does("topic create shards --pool kv --replica-assignment 7:8", 0, "pool=kv")
 		d.does("topic add-partitions shards --partitions 2", 0)
 		d.does("config set --topic shards app.schema=7", 0)
+		d.does("config set --topic shards app.schema=\xff", 1, "INVALID_REQUEST: a name or value is not valid UTF-8")
 		d.does("partition reassign shards-0 --replicas 8,7", 0)
 		d.does("partition elect shards-0 --preferred", 0)
 		d.does("acl add --principal User:a --topic shards --operation read", 0)

@@ -192,6 +192,10 @@ func (l *Log) identify() error {
 	if l.identified {
 		return nil
 	}
+	// The kernel may have dropped the first write and forgotten the error. Without a truncation, a crash cannot remove a good id.
+	if err := writeTopicID(l.env.FS, l.dir, l.topicID, 0); err != nil {
+		return err
+	}
 	if err := syncFile(l.env.FS, filepath.Join(l.dir, partitionMetadataFile)); err != nil {
 		return err
 	}

@@ -21,8 +21,13 @@ const (
 // writePartitionMetadata writes the topic id into the directory of a log. The file is synced later, before the first
 // record is appended.
 func writePartitionMetadata(f env.FS, dir string, id image.TopicID) error {
+	return writeTopicID(f, dir, id, os.O_CREATE|os.O_TRUNC)
+}
+
+// writeTopicID opens partitionMetadataFile with these further flags, and writes its content.
+func writeTopicID(f env.FS, dir string, id image.TopicID, flags int) error {
 	path := filepath.Join(dir, partitionMetadataFile)
-	file, err := f.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	file, err := f.OpenFile(path, os.O_WRONLY|flags, 0o600)
 	if err != nil {
 		return storage("create", path, err)
 	}
@@ -31,6 +36,16 @@ func writePartitionMetadata(f env.FS, dir string, id image.TopicID) error {
 		err = cerr
 	}
 	return storage("write", path, err)
+}
+
+// markUnwritten leaves an empty partitionMetadataFile in a directory that has neither records nor a topic id.
+func markUnwritten(f env.FS, dir string) error {
+	path := filepath.Join(dir, partitionMetadataFile)
+	file, err := f.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err == nil {
+		err = file.Close()
+	}
+	return storage("create", path, err)
 }
 
 // isUnwritten reports whether partitionMetadataFile has no other bytes than zeros, and no other file shows a record.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorate/quorate/fsm/image"
 	"github.com/quorate/quorate/internal/env"
+	metadatapb "github.com/quorate/quorate/proto/metadata/v1"
 )
 
 // OnDisk describes the directory of a log.
@@ -36,6 +37,9 @@ func (m *Manager) Scan() ([]OnDisk, error) {
 	if err != nil {
 		return nil, storage("list", m.config.Dir, err)
 	}
+	m.mu.Lock()
+	afterCrash := !m.scanned.Swap(true) && m.stop.Kind == metadatapb.StopKind_STOP_KIND_MACHINE_CRASH
+	m.mu.Unlock()
 	now := m.env.Now()
 	var list []OnDisk
 	var live []Name
@@ -52,6 +56,11 @@ func (m *Manager) Scan() ([]OnDisk, error) {
 			held, err := holdsRecords(m.env.FS, m.path(d.Base))
 			if err != nil {
 				return nil, err
+			}
+			if afterCrash && !held && state == DirLive { // the next process may not know of the crash
+				if err := markUnwritten(m.env.FS, m.path(d.Base)); err != nil {
+					m.logger.Warn("a log without records may count as lost after the next restart", "log", d.Base, "error", err)
+				}
 			}
 			d.Empty, d.Unwritten = !held, isUnwritten(m.env.FS, m.path(d.Base))
 		}

@@ -40,6 +40,8 @@ type Manager struct {
 	stops *stopkind.Record
 	// distrusted is set after the first disk failure that may have dropped unsynced data.
 	distrusted atomic.Bool
+	// scanned is set by the first call of Scan.
+	scanned atomic.Bool
 
 	mu sync.Mutex // protects the following fields; a log's locks are never taken while it is held
 	// started is set by Start, and loaded by FinishLoading.

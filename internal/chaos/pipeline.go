@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/quorate/quorate/internal/env"
 )
 
 // transactionWait is the time after which the coordinator aborts a transaction.
@@ -75,7 +77,14 @@ func (p *Pipeline) note(err error) {
 // member copies records until ctx ends, or until an error that its client cannot recover from. A new member with the
 // same transactional id then continues.
 func (p *Pipeline) member(ctx context.Context, id string) error {
+	alive, abandon := context.WithCancel(context.Background())
+	defer abandon()
+	defer context.AfterFunc(ctx, func() { // Begin has no time limit, and only the end of the client interrupts it
+		env.Sleep(alive, endTransactionTimeout)
+		abandon()
+	})()
 	s, err := kgo.NewGroupTransactSession(p.access.options([]kgo.Opt{
+		kgo.WithContext(alive),
 		kgo.TransactionalID(id),
 		kgo.TransactionTimeout(transactionWait),
 		kgo.ConsumerGroup(pipelineGroup(p.from)),

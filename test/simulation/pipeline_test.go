@@ -8,6 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/quorate/quorate/internal/chaos"
 	"github.com/quorate/quorate/test/quoratetest"
 )
@@ -29,6 +32,34 @@ func TestPipelineStopsInATransactionThatCannotEnd(t *testing.T) {
 		c.Kill(1)
 		close(step)
 		<-time.After(time.Second)
+		pipeline.Stop()
+	})
+}
+
+// A client repeats its first request while the coordinator cannot write the markers of an earlier transaction.
+func TestPipelineStopsBeforeATransactionThatCannotBegin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		c := quoratetest.New(t, quoratetest.Brokers(3))
+		c.CreateTopic("orders", 1)
+		c.Produce("orders", "first")
+		earlier, err := c.Access().Client(kgo.TransactionalID("orders-copies-0"))
+		must(err)
+		defer earlier.Close()
+		_, err = kadm.NewClient(earlier).CreateTopic(t.Context(), 1, 1, nil, "copies")
+		must(err)
+		must(earlier.BeginTransaction())
+		must(earlier.ProduceSync(t.Context(), &kgo.Record{Topic: "copies"}).FirstErr())
+		leader, err := chaos.Resolve(t.Context(), c.Access(), "leader:copies-0")
+		must(err)
+		must(c.Inject(t.Context(), chaos.Fault{Kind: chaos.Kill, Node: leader}))
+		pipeline := chaos.StartPipeline(c.Access(), "orders", "copies", 1)
+		<-time.After(30 * time.Second)
 		pipeline.Stop()
 	})
 }

@@ -103,7 +103,7 @@ func (h hosting) Delete(list []engine.Stored) {
 		if !ok || h.failed() != nil {
 			continue
 		}
-		r.awaitIdle()
+		r.retire()
 		if err := h.check(fmt.Sprintf("delete %v", s.ID), h.store.Delete(s.ID)); err != nil {
 			h.host.NoteDeletion(s.ID.Topic, err)
 			continue

@@ -168,3 +168,14 @@ func TestRepeatedReplyRemovesNoRecords(t *testing.T) {
 		t.Errorf("after the repeated reply, the log is %v and the error is %v", log.epochLog, err)
 	}
 }
+
+func TestDeletedLogIsNotRead(t *testing.T) {
+	log := &changingLog{epochLog{1, 2}}
+	r := &replica{log: log}
+	r.end.Store(2)
+	r.retire()
+	log.epochLog = nil // EpochAt would panic
+	if end := r.LogEnd(); end.GetEndOffset() != 0 {
+		t.Errorf("a deleted log ends at %d", end.GetEndOffset())
+	}
+}

@@ -137,6 +137,18 @@ func (r *replica) awaitIdle() {
 	defer r.reading.Unlock()
 }
 
+// retire is like awaitIdle, before the log is deleted. A report of log ends that is in progress then sees an empty log, and
+// does not use the deleted one.
+func (r *replica) retire() {
+	if r == nil {
+		return
+	}
+	r.awaitIdle()
+	r.reading.Lock()
+	defer r.reading.Unlock()
+	r.end.Store(0)
+}
+
 // write calls a function of the program that appends records, and checks the result. The new records must have leader
 // epochs from least to most. The caller must hold p.Changing.
 func (r *replica) write(write func() error, least, most image.LeaderEpoch) error {

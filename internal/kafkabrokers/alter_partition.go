@@ -15,6 +15,9 @@ const alterPartitionsMax = 10_000
 // alterPartition commits ISR changes (KIP-497, KIP-903). If a later part of a split request fails, the broker sends all parts
 // again. It then gets INVALID_UPDATE_VERSION for the committed ones, and waits for the metadata log.
 func (s *server) alterPartition(ctx context.Context, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
+	if err := s.checkKind(req.BrokerID, req.BrokerEpoch); err != nil {
+		return nil, err
+	}
 	resp := kmsg.NewPtrAlterPartitionResponse()
 	for _, part := range alterRequests(req, alterPartitionsMax) {
 		results, err := s.api.AlterPartition(ctx, part)

@@ -72,8 +72,20 @@ func registration(im *image.Image, req *kmsg.BrokerRegistrationRequest) (*contro
 	return r, nil
 }
 
+// checkKind refuses a request in the name of a broker that has registered through gRPC. There, only its own certificate may
+// act for it, and not every user with CLUSTER_ACTION.
+func (s *server) checkKind(id int32, epoch int64) error {
+	if b, ok := s.node.Metadata().Broker(image.BrokerID(id)); ok && int64(b.Epoch) == epoch && !b.IsKafka() {
+		return controllerpb.Refuse(controllerpb.ErrorCode_ERROR_CODE_STALE_BROKER_EPOCH, "broker %d with epoch %d is not a broker of Apache Kafka: use the id and epoch of your own registration", id, epoch)
+	}
+	return nil
+}
+
 // heartbeat passes the context of the connection unchanged. When it ends, the controller checks whether the broker has died.
 func (s *server) heartbeat(ctx context.Context, req *kmsg.BrokerHeartbeatRequest) (*kmsg.BrokerHeartbeatResponse, error) {
+	if err := s.checkKind(req.BrokerID, req.BrokerEpoch); err != nil {
+		return nil, err
+	}
 	r := &controllerpb.BrokerHeartbeatRequest{
 		BrokerId: req.BrokerID, BrokerEpoch: req.BrokerEpoch, MetadataOffset: req.CurrentMetadataOffset,
 		WantFence: req.WantFence || len(req.OfflineLogDirs) > 0, WantShutDown: req.WantShutdown,

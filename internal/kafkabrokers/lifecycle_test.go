@@ -136,6 +136,21 @@ func TestOneKindOfBrokersAtATime(t *testing.T) {
 	})
 }
 
+func TestKafkaRequestsCannotActForABrokerOfQuorate(t *testing.T) {
+	run(t, 1, 33, func(r *rig) {
+		own := r.RegisterBroker(r.t, 1)
+		r.contains(r.create(&controllerpb.CreatableTopic{Name: "orders"}), "")
+		b := r.newBroker(1, 0)
+		b.epoch = own.Epoch
+		_, err := send[*kmsg.BrokerHeartbeatResponse](r.t.Context(), r, r.active(), &kmsg.BrokerHeartbeatRequest{BrokerID: 1, BrokerEpoch: b.epoch, WantFence: true})
+		r.contains(err, "STALE_BROKER_EPOCH")
+		r.contains(b.alter(r.partition("orders", 0), 1, map[int32]int64{1: b.epoch}), "STALE_BROKER_EPOCH")
+		if registered, _ := r.image().Broker(1); registered.Fenced {
+			r.t.Error("the broker was fenced")
+		}
+	})
+}
+
 // set sets KEY=VALUE, or removes KEY. It returns the error of the result.
 func (r *rig) set(kind metadatapb.ResourceType, name, setting string) string {
 	key, value, isSet := strings.Cut(setting, "=")

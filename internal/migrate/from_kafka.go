@@ -179,7 +179,7 @@ func storedKey(scope settings.Scope, key, value string, kafkaBrokers bool) (stri
 	}
 	switch {
 	case known && name != key:
-		return "", fmt.Errorf("Kafka's name of this setting is %s", name)
+		return "", fmt.Errorf("the name of this setting in Kafka is %s", name)
 	case kafkaBrokers:
 		s, err := settings.FindKafka(scope, key)
 		if err != nil {

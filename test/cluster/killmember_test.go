@@ -97,7 +97,7 @@ var controllerPoint = regexp.MustCompile(`\.At\("(controller\.[^"]+)"\)`)
 // Every kill point in the code is in a table of these tests, and every point in the tables exists in the code.
 func TestKillPointsAreThoseOfTheCode(t *testing.T) {
 	var code strings.Builder
-	for _, dir := range []string{"quorum", "broker", "cmd"} {
+	for _, dir := range []string{"quorum", "broker", "cmd", "internal"} {
 		err := filepath.WalkDir(filepath.Join("..", "..", dir), func(name string, d os.DirEntry, err error) error {
 			if err != nil || d.IsDir() || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 				return err

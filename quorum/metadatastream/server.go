@@ -71,7 +71,7 @@ type Server struct {
 	raft    Raft
 	fsm     *fsm.FSM
 	metrics Metrics
-	newest  newestChange
+	newest  *newestChange
 }
 
 // Config configures a Server.
@@ -85,7 +85,7 @@ type Config struct {
 
 // New returns a server that sends the log that machine applies.
 func New(cfg Config, node Controller, raft Raft, machine *fsm.FSM) *Server {
-	return &Server{cfg: cfg, node: node, raft: raft, fsm: machine}
+	return &Server{cfg: cfg, node: node, raft: raft, fsm: machine, newest: new(newestChange)}
 }
 
 // Metrics returns the counters.

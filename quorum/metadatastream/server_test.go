@@ -337,7 +337,7 @@ func TestTokenOfAnotherLogIsNeverContinued(t *testing.T) {
 			"has expired":      metadatastream.MoveToken(token, func(p *image.Position) { p.Offset = -7 }),
 			"started lineage":  metadatastream.MoveToken(token, func(p *image.Position) { p.Lineage-- }),
 			"followed lineage": metadatastream.MoveToken(token, func(p *image.Position) { p.Lineage++ }),
-			"has only reached": metadatastream.MoveToken(token, func(p *image.Position) { p.Offset++ }),
+			"has only reached": metadatastream.MoveToken(token, func(p *image.Position) { p.Offset += 1000 }),
 			"another cluster":  metadatastream.ForeignToken(),
 		} {
 			m, err := must(reader.Watch(t.Context(), &controllerpb.WatchRequest{ResumeToken: token})).Recv()
